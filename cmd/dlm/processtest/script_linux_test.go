@@ -229,7 +229,8 @@ func TestScripts(t *testing.T) {
 		{
 			"a release acknowledges only the lock that it names", `
 			eval "$(dlm acquire a --ttl 10m --export)"
-			for l in b c; do dlm acquire $l --session $DLM_SESSION >/dev/null; dlm revoke $l >/dev/null; done
+			for l in b c; do dlm acquire $l --session $DLM_SESSION >/dev/null; done
+			for l in b c; do dlm revoke $l >/dev/null; done
 			free() { for l in a b c; do env -u DLM_LOCK -u DLM_SESSION dlm lock $l --try -q -- printf $l; done; echo " free"; }
 			exits 0 dlm release a >/dev/null 2>&1; free
 			for l in b c; do exits 70 dlm release $l >/dev/null 2>&1; free; done
@@ -509,8 +510,8 @@ func TestWaitIsShown(t *testing.T) {
 		t.Skip("skipped: no 'script' program here to make a terminal")
 	}
 	began := time.Now()
-	code, out := shell(t, addr, t.TempDir(), `exits 71 answered script -qec 'dlm lock a --wait 8s -- true' typescript </dev/null; cat typescript`)
-	for _, want := range []string{"dlm: waiting ", ` for "a", 1 ahead in the queue: held `, "(lease expires in 1h5", "by dlm acquire " + acquiring.Owner{Pid: os.Getpid()}.Value(), "the wait timed out"} {
+	code, out := shell(t, addr, t.TempDir(), `exits 71 answered script -qec 'stty cols 250; dlm lock a --wait 8s -- true' typescript </dev/null; cat typescript`)
+	for _, want := range []string{"dlm: waiting ", ` for "a": held `, "1 ahead in the queue", "(lease expires in 1h5", "by dlm acquire " + acquiring.Owner{Pid: os.Getpid()}.Value(), "the wait timed out"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not shown after %v", want, time.Since(began))
 		}

@@ -80,6 +80,14 @@ func (f *Flags) WithWaitDeadline(ctx context.Context) (context.Context, context.
 	return context.WithDeadline(ctx, f.deadline.Add(max(minResponseTime-f.Wait, 0)))
 }
 
+// WithResponseDeadline bounds a later request by --wait, but leaves the server time to respond.
+func (f *Flags) WithResponseDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	if f.Wait == 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, max(time.Until(f.deadline), minResponseTime))
+}
+
 // deadlineAt returns when --wait expires for a request that starts now, or zero without --wait. The
 // input of an append may outlast the first deadline, so each later request gets the full --wait.
 func (f *Flags) deadlineAt(now time.Time) time.Time {

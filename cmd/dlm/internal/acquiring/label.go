@@ -1,6 +1,7 @@
 package acquiring
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,6 +29,12 @@ func (o Owner) Value() string { return label.HostAndPID(o.Pid) }
 
 // Label names the owner, and the sessions that wait for it because it runs under their locks.
 func (o Owner) Label() client.SessionOption { return client.WithDefaultLabel(o.labelText()) }
+
+// PlaceholderLabel is the label of a session that only keeps the owner's position in a queue.
+func (o Owner) PlaceholderLabel() client.SessionOption {
+	o.name = cmp.Or(o.name, o.Program) + " (placeholder)"
+	return o.Label()
+}
 
 func (o Owner) labelText() string {
 	var under []uint64

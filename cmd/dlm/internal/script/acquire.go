@@ -50,7 +50,9 @@ with dlm's exit code, so that 'eval' fails too. If the result cannot be printed 
 releases the lock and fails.
 
 With --session, dlm waits in the queue under a temporary session, so other commands can use your
-session meanwhile.
+session meanwhile. 'dlm locks' lists that placeholder as a second waiter. While any lock of your session
+is revoked and not yet released, dlm acquires nothing, stops waiting, and exits with 70. If another
+lock's hold limit has expired, dlm only warns.
 
 ` + exit.Help,
 		Example: `  e=$(dlm acquire nightly --ttl 10m --export) || exit; eval "$e"
@@ -117,8 +119,12 @@ func runAcquire(
 		return err
 	}
 	l, err := acquiring.WaitForLock(ctx, g, c, s, name, f, opts)
+	var v HoldView
+	if err == nil { // the script gets a full TTL even after a long wait
+		v, err = renewHold(ctx, g, c, s, l, f.HoldLimit)
+	}
 	if err == nil {
-		err = showHold(ctx, g, c, s, l, f, show)
+		err = showHold(ctx, l, v, f, show)
 	}
 	if err != nil {
 		_ = c.Close() // the script has no token, so it could not release the hold
@@ -129,17 +135,11 @@ func runAcquire(
 	return nil
 }
 
-// showHold prints a new hold. It renews first, so that the script gets a full TTL even after a long
-// wait.
+// showHold prints a new hold.
 func showHold(
-	ctx context.Context, g *cli.Globals, c *client.Client, s *client.Session, l *client.Lock,
-	f *acquiring.Flags, show func(HoldView) error,
-) error {
+	ctx context.Context, l *client.Lock, v HoldView, f *acquiring.Flags, show func(HoldView) error,
+) (err error) {
 	f.WarnOfMissingSlots(l)
-	v, err := renewHold(ctx, g, c, s, l, f.HoldLimit)
-	if err != nil {
-		return err
-	}
 	if err = stdio.PrintResult(ctx, func() error { return show(v) }); err != nil {
 		return fmt.Errorf("released the lock again because the result could not be printed: %w", err)
 	}
@@ -166,27 +166,34 @@ func acquireInSession(
 		}
 		l := h.FindIn(attached.Session)
 		if l != nil && first {
-			attached.Detach()
+			defer attached.Detach()
+			if err := checkRevocations(ctx, g, attached.Session); err != nil {
+				return err
+			}
 			return exit.Errorf(exit.NotAcquired,
 				"session %d already holds %q (token %d); use 'dlm renew' or 'dlm release'", session, name, h.Token)
 		}
 		if l != nil { // granted in the previous iteration, or while another command was attached
-			if err = showHold(ctx, g, attached.Client, attached.Session, l, f, show); err != nil {
+			v, err := renewAll(ctx, g, attached, l, f.HoldLimit)
+			if err == nil {
+				err = showHold(ctx, l, v, f, show)
+			}
+			if err != nil {
 				abandonAcquire(attached, l)
 				return err
 			}
 			attached.Detach()
 			return nil
 		}
-		attached.EndTurn()
 		if first && !f.Try {
 			placeholder.Go(func() { keepQueuePosition(queueCtx, g, f.Owner, name, session, opts) })
 		}
-		_, err = acquiring.WaitForLock(ctx, g, attached.Client, attached.Session, name, f, opts)
+		err = waitInSession(ctx, g, attached, name, f, opts)
 		switch {
 		case err == nil:
 		// Attach again and keep the turn, so that no command fences us before the hold is printed.
-		case errors.Is(err, client.ErrFenced):
+		case errors.Is(err, client.ErrFenced), errors.Is(err, errRevokedMeanwhile):
+			// The next iteration reports a revocation, and releases a grant that has raced with it.
 			if f.TimedWait {
 				f.Wait = max(f.Wait-time.Since(began), time.Millisecond)
 				opts = append(opts[:len(opts):len(opts)], client.Wait(f.Wait))
@@ -198,6 +205,28 @@ func acquireInSession(
 		}
 		attached.Detach()
 	}
+}
+
+// waitInSession ends the attachment's turn and waits for a lock, unless another one is or gets revoked.
+func waitInSession(
+	ctx context.Context, g *cli.Globals, attached *scripthold.Attachment, name string, f *acquiring.Flags,
+	opts []client.LockOption,
+) error {
+	held := attached.Session.Locks() // before the check, so that no revocation falls between the two
+	defer warnOfHoldLimits(attached.Session)
+	check, cancel := f.WithResponseDeadline(ctx)
+	defer cancel()
+	if err := checkRevocations(check, g, attached.Session); err != nil {
+		return err
+	}
+	attached.EndTurn()
+	wait, stop := untilRevoked(ctx, held)
+	defer stop()
+	_, err := acquiring.WaitForLock(wait, g, attached.Client, attached.Session, name, f, opts)
+	if errors.Is(context.Cause(wait), errRevokedMeanwhile) {
+		return errRevokedMeanwhile
+	}
+	return err
 }
 
 // abandonAcquire undoes an acquire or a pending upgrade in a script's session, and detaches. l is the
@@ -238,6 +267,34 @@ func renewHold(
 	if err != nil {
 		return HoldView{}, err
 	}
+	return viewHold(ctx, g, c, s, l)
+}
+
+// renewAll is like renewHold, but then fails if any lock of the session is revoked.
+func renewAll(
+	ctx context.Context, g *cli.Globals, attached *scripthold.Attachment, l *client.Lock, limit time.Duration,
+) (HoldView, error) {
+	if limit > 0 {
+		callCtx, cancel := g.WithTimeout(ctx)
+		defer cancel()
+		if err := l.Renew(callCtx, limit); err != nil {
+			return HoldView{}, err
+		}
+	}
+	if err := checkRevocations(ctx, g, attached.Session); err != nil {
+		return HoldView{}, err
+	}
+	defer warnOfHoldLimits(attached.Session)
+	var warning sync.WaitGroup // the two reads share a round trip
+	defer warning.Wait()
+	warning.Go(func() { warnOfEarlierHoldLimits(ctx, attached.Session) })
+	return viewHold(ctx, g, attached.Client, attached.Session, l)
+}
+
+// viewHold describes a hold that has just been renewed, or says why it is lost.
+func viewHold(
+	ctx context.Context, g *cli.Globals, c *client.Client, s *client.Session, l *client.Lock,
+) (HoldView, error) {
 	v, ok, err := readHold(ctx, c, l.Name(), l.Token())
 	if err != nil {
 		end, held := l.LeaseEnd()

@@ -27,7 +27,7 @@ func keepQueuePosition(
 	if !awaitQueued(ctx, c, name, session, 50*time.Millisecond) {
 		return
 	}
-	s, err := c.OpenSession(ctx, o.Label())
+	s, err := c.OpenSession(ctx, o.PlaceholderLabel())
 	if err != nil {
 		return
 	}

@@ -30,7 +30,9 @@ func NewRenew(g *cli.Globals) *cobra.Command {
 		Use:   "renew [NAME]",
 		Short: "Renew a script's lock and print the remaining lease",
 		Long: `Restarts the session's TTL and, with --hold-limit, the lock's hold limit. If the lock was lost,
-prints the reason and exits with 70. Stop the protected work then, and run 'dlm release'.
+prints the reason and exits with 70. Stop the protected work then, and run 'dlm release'. Without NAME,
+it also exits with 70 while any other lock of the session is revoked and not yet released. It still
+renews the rest.
 
 A script that runs longer than the TTL must renew between its steps. 'dlm renew' and 'dlm check' are
 also how a script notices a revocation. The next holder waits for 'dlm release', or until the lease
@@ -65,13 +67,13 @@ even without --hold-limit, using its original duration.
 			}
 			ctx, stop := exit.UntilSignal()
 			defer stop()
-			v, err := renewScript(ctx, g, &h, limit, value)
+			v, err := renewScript(ctx, g, &h, name == "", limit, value)
 			for range 4 {
 				// A command on another machine may have fenced us. Renewing again is harmless.
 				if !errors.Is(err, client.ErrFenced) {
 					break
 				}
-				v, err = renewScript(ctx, g, &h, limit, value)
+				v, err = renewScript(ctx, g, &h, name == "", limit, value)
 			}
 			if err != nil {
 				return err
@@ -89,9 +91,9 @@ even without --hold-limit, using its original duration.
 	return cmd
 }
 
-// renewScript renews a hold of a script.
+// renewScript renews a hold of a script. With all, it also reports the revocations of its other holds.
 func renewScript(
-	ctx context.Context, g *cli.Globals, h *scripthold.Hold, limit time.Duration, value *string,
+	ctx context.Context, g *cli.Globals, h *scripthold.Hold, all bool, limit time.Duration, value *string,
 ) (HoldView, error) {
 	attached, err := scripthold.Attach(ctx, g, h.Session)
 	if err != nil {
@@ -99,6 +101,11 @@ func renewScript(
 	}
 	defer attached.Detach()
 	l := h.FindIn(attached.Session)
+	if l == nil && all {
+		if err := checkRevocations(ctx, g, attached.Session); err != nil {
+			return HoldView{}, err
+		}
+	}
 	if l == nil {
 		return HoldView{}, h.LossError(ctx, g, attached.Session)
 	}
@@ -108,6 +115,9 @@ func renewScript(
 		if err := l.SetValue(callCtx, []byte(*value)); err != nil {
 			return HoldView{}, err
 		}
+	}
+	if all {
+		return renewAll(ctx, g, attached, l, limit)
 	}
 	return renewHold(ctx, g, attached.Client, attached.Session, l, limit)
 }
