@@ -22,20 +22,20 @@ func TestWaitIsExplained(t *testing.T) {
 			dlm pools disable gpus 0 1 2
 			exits 71 dlm lock gpus --pool --try -- true
 			dlm lock gpus --pool --label patient -- true 2>log &`, []string{
-			"(the pool is full): held for", "by culprit", "hold TOKEN: culprit", "pools: gpus patient", "pool: gpus patient",
+			"; the pool is full", ": held by culprit", "hold TOKEN: culprit", "pools: gpus patient", "pool: gpus patient",
 			"It is held by culprit",
 		}},
 		"a heavy waiter": {`
 			hold a --pool
 			dlm lock gpus --pool --weight 4 --label heavy -q -- true & queued
-			dlm lock gpus --pool -- true 2>log &`, []string{"3 free), behind the next waiter, which needs 4 slots: heavy"}},
+			dlm lock gpus --pool -- true 2>log &`, []string{": behind heavy", "which needs 4 slots and waits", "3 free"}},
 		"slots out of service": {`
 			hold a --pool --label bystander
 			dlm pools disable gpus 0 1 2 3
 			dlm lock gpus --pool --weight 4 --label heavy -q -- true & queued
 			dlm pools enable gpus 0 1
 			dlm lock gpus --pool -- true 2>log &`, []string{
-			"1 ahead in the queue (the pool has 1 free), behind the next waiter, which needs 2 more slots in service: heavy",
+			": behind heavy", "which needs 2 more slots in service; the pool has 1 free; 1 ahead in the queue",
 			"slots out of service: it needs 2 more slots in service",
 		}},
 		"another lock": {`

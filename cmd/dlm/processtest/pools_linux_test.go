@@ -53,6 +53,12 @@ func TestPools(t *testing.T) {
 			"shared 4, the pool is paused", "stderr: dlm: warning: the pool is blocked", "1 more slot in service: heavy",
 			"gpus  blocked",
 		}},
+		"a blocked pool rejects its waiter if a slot is disabled again": {`
+			dlm pools disable gpus 0 1 2 3
+			dlm lock gpus --pool --weight 4 -q -- true & queued
+			dlm pools enable gpus 0 1 2; dlm locks gpus
+			dlm pools disable gpus 3 --why "still broken"
+			exits 2 wait $!`, []string{"with a new --why", "shared 4, the pool has 3 free", "rejected 1 waiter"}},
 		"a lock-delay is listed": {`
 			hold a --pool --lock-delay 10m
 			dlm revoke gpus --now

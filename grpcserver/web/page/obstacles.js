@@ -25,7 +25,7 @@ export function blockedBy(lock, waiter = nextWaiter(lock)) {
 /** @type {(obstacle: Obstacle, waiter: Waiter) => Content} */
 function otherLock(obstacle, waiter) {
   const link = el("a", { href: addressOf("lock", obstacle.lock) }, el("b", {}, plain(obstacle.lock)));
-  return ["another lock that ", who(waiter), " needs: ", link, " (", causes(obstacle), ")"];
+  return ["another lock that ", who(waiter), " needs: ", link, ", which is blocked by ", causes(obstacle)];
 }
 
 /** @type {(obstacle: Obstacle, pool?: Pool) => Content} */

@@ -10,6 +10,8 @@ const jwt = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 const behindPassword =
   "A proxy has refused the token, because it expects its own password in the Authorization header. " +
   "Open the page at an address without that password. If the proxy also accepts a cookie, sign in once more.";
+/** Replaces the server's advice, which names flags of the command line. */
+const noCredentials = "This server requires authentication. Enter a token, or give your browser a client certificate.";
 
 let required = false;
 /** The test for a proxy sends no cookies, so the user may overrule it. */
@@ -18,7 +20,7 @@ let warnedOfProxy = false;
 /** @param {string} refusal the server's reason, or "" if the user has asked for the form */
 export function askForToken(refusal) {
   required = refusal !== "";
-  update("refusal", refusal);
+  update("refusal", refusal.includes("presented no certificate") ? noCredentials : refusal);
   form.hidden = false;
   field.focus();
 }

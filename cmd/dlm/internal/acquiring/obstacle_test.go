@@ -197,17 +197,31 @@ func TestNoMessageBlamesABystander(t *testing.T) {
 			}
 			messages = append(messages, text)
 		}
-		check(0, func(o obstacle) string { return o.waitReason(withoutSpans) })
+		check(0, func(o obstacle) string {
+			wantBlockerOnScreen(t, o)
+			return o.waitReason(withoutSpans)
+		})
 		x.apply(&dlmv1.Request{Session: r.Session, Op: &dlmv1.Request_Cancel{Cancel: &dlmv1.Cancel{Sequence: sequence}}})
 		check(x.core.Now()-began, r.describeRefusal)
 	}
 	all := strings.Join(messages, "\n")
 	for _, kind := range []string{
-		"is held by", "was revoked", "is kept", "lock-delay", "paused", "the request needs", "in service: job",
-		"locks at once", "upgrades", "that waits on", "too few slots",
+		"is held by", "was revoked", "is kept", "lock-delay", "paused", "the request needs", "which needs 1 more slot in service",
+		"locks at once", "upgrades", "waits for", "too few slots",
 	} {
 		if !strings.Contains(all, kind) {
 			t.Errorf("no drawn message says %q", kind)
+		}
+	}
+}
+
+// wantBlockerOnScreen checks that a terminal of 80 columns shows the first party that a wait names.
+func wantBlockerOnScreen(t *testing.T, o obstacle) {
+	const columns = 79
+	for _, name := range []string{"nightly-report", strings.Repeat("long/", 20)} {
+		line := waitStatus{name: name, obstacle: o}.terminalLine(59*time.Minute, columns)
+		if at := labels.FindStringIndex(line); at != nil && at[1] > columns {
+			t.Fatalf("the terminal cuts off the blocker: %s", line)
 		}
 	}
 }
@@ -232,7 +246,7 @@ func TestHolderBehindAChainOfWaitersIsNamed(t *testing.T) {
 	}
 	o, err := r.findObstacle(t.Context(), x, 0)
 	holder := x.read(&dlmv1.GetLock{Lock: "a"}).Holders[0].Label
-	if text := o.waitReason(withoutSpans); !strings.Contains(text, `on "a": held`) || !strings.HasSuffix(text, holder) {
+	if text := o.waitReason(withoutSpans); !strings.Contains(text, `for "a", held by `+holder) {
 		t.Errorf("%q (%v) does not name %s", text, err, holder)
 	}
 }

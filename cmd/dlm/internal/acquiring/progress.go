@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
@@ -16,6 +18,7 @@ import (
 	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
+	"dlm/cmd/internal/redact"
 )
 
 // ShowWait shows the holder and the elapsed time until stop is called. A terminal gets regular
@@ -75,16 +78,15 @@ func (p *progress) run(ctx context.Context) {
 				"waiting for its lease to expire. Run 'dlm release' to release it.\n", s.name)
 			logged = cause
 		}
-		text := fmt.Sprintf("dlm: waiting %s so far for %s", human.Span(waited), s.describe(human.Span))
 		switch {
 		case p.onTerminal:
-			p.line.Set(text)
+			p.line.Set(s.terminalLine(waited, p.line.Columns()))
 			pause = min(time.Second+waited/30, 10*time.Second)
 		case waited < firstLogDelay:
 			pause = firstLogDelay - waited
 		default:
 			if cause != logged {
-				fmt.Fprintln(p.out, text)
+				fmt.Fprintf(p.out, "dlm: waiting %s so far for %s\n", human.Span(waited), s.describe(human.Span))
 			}
 			logged, pause, interval = cause, interval, 2*interval
 		}
@@ -136,6 +138,24 @@ func (s waitStatus) describe(span spanFormat) string {
 		return text + ": " + s.problem
 	}
 	return text + s.obstacle.waitReason(span)
+}
+
+// minNameColumns is how much of a lock's name a terminal always shows.
+const minNameColumns = 12
+
+// terminalLine describes the wait. It omits the start of a long lock name to make room for the blocker.
+func (s waitStatus) terminalLine(waited time.Duration, columns int) string {
+	const ellipsis = "..."
+	s.name = redact.Text(s.name) // a secret that is cut short would not be recognized
+	start := fmt.Sprintf("dlm: waiting %s for ", human.Span(waited))
+	who := s.obstacle.blocker().Who()
+	if lead, _, named := strings.Cut(s.obstacle.waitReason(human.Span), who); named {
+		room := max(columns-utf8.RuneCountInString(start+`""`+lead+who), minNameColumns)
+		if name := []rune(s.name); len(name) > room {
+			s.name = ellipsis + string(name[len(name)-room+len(ellipsis):])
+		}
+	}
+	return start + s.describe(human.Span)
 }
 
 // waitsFor reports whether a session's hold of the lock is in the way of the acquire or the next waiter.

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	dlmv1 "dlm/api/dlm/v1"
 	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/output"
 )
@@ -16,22 +15,33 @@ type spanFormat func(time.Duration) string
 // withoutSpans makes messages equal that differ only because time has passed.
 func withoutSpans(time.Duration) string { return "" }
 
-// waitReason says why the acquire is waiting, to follow the lock's name. The holder's name comes last,
-// because it may be long and a terminal truncates the line.
-func (o obstacle) waitReason(span spanFormat) (text string) {
-	if o.ahead > 0 {
-		text = fmt.Sprintf(", %d ahead in the queue", o.ahead)
-	}
-	if notes := o.notes(span); len(notes) > 0 {
-		text += " (" + strings.Join(notes, "; ") + ")"
-	}
+// waitReason says why the acquire is waiting, to follow the lock's name. The blocker comes first,
+// because a terminal truncates the line.
+func (o obstacle) waitReason(span spanFormat) string {
+	var cause string
+	notes := o.notes(span)
 	switch {
 	case o.behindNext():
-		text += ", behind " + o.describeNext(span)
+		cause = "behind " + o.describeNext(span)
 	case len(o.holders) > 0:
-		text += heldBy(lockview.OfHolder(o.holders[0], o.lock.Stamp), len(o.holders)-1, span)
+		cause = heldBy(o.blocker(), len(o.holders)-1, span)
+	case len(notes) > 0:
+		return " (" + strings.Join(notes, "; ") + ")"
+	default:
+		return ""
 	}
-	return text
+	return ": " + strings.Join(append([]string{cause}, notes...), "; ")
+}
+
+// blocker returns the party that waitReason names first. It is zero if nobody is in the way.
+func (o obstacle) blocker() lockview.Party {
+	switch {
+	case o.behindNext():
+		return lockview.OfWaiter(o.next, o.lock.Stamp)
+	case len(o.holders) > 0:
+		return lockview.OfHolder(o.holders[0], o.lock.Stamp)
+	}
+	return lockview.Party{}
 }
 
 func (o obstacle) notes(span spanFormat) (notes []string) {
@@ -43,6 +53,9 @@ func (o obstacle) notes(span spanFormat) (notes []string) {
 	}
 	if delay := o.delay(); delay > 0 {
 		notes = append(notes, "a lock-delay ends in "+span(delay))
+	}
+	if o.ahead > 0 {
+		notes = append(notes, fmt.Sprintf("%d ahead in the queue", o.ahead))
 	}
 	return notes
 }
@@ -61,35 +74,43 @@ func (o obstacle) delay() time.Duration {
 
 // describeNext names the next waiter, and what it waits for in turn.
 func (o obstacle) describeNext(span spanFormat) string {
-	behind := &dlmv1.Obstacle{Behind: o.next, MissingSlotsAhead: missingSlots(o.lock, o.next)}
-	text := lockview.NextWaiter(behind, o.lock.Stamp)
-	if o.beyond == nil {
-		return text
+	next := o.blocker()
+	var clauses []string
+	if need := next.Need(missingSlots(o.lock, o.next)); need != "" {
+		clauses = append(clauses, need)
 	}
-	text += fmt.Sprintf("; that waits on %q", o.beyond.GetLock())
-	switch holders := o.beyond.GetHolders(); {
-	case o.beyond.GetMissingSlots()+o.beyond.GetMissingSlotsAhead() > 0:
-		return text + ": too few slots are in service"
-	case len(holders) > 0:
-		others := len(holders) - 1 + int(o.beyond.GetUnlistedHolders())
-		return text + heldBy(lockview.OfHolder(holders[0], o.lock.Stamp), others, span)
+	if o.beyond != nil {
+		clauses = append(clauses, fmt.Sprintf("waits for %q, %s", o.beyond.GetLock(), o.causeBeyond(span)))
 	}
-	return text + ": a lock-delay ends in " + span(output.Between(o.lock.Stamp, o.beyond.GetDelayedUntil()))
+	if len(clauses) == 0 {
+		return next.Who()
+	}
+	return next.Who() + ", which " + strings.Join(clauses, " and ")
 }
 
-// heldBy ends a wait's reason with a holder, and the number of others.
-func heldBy(h lockview.Party, others int, span spanFormat) (text string) {
-	state := "held"
-	if h.Revoked {
-		state = "revoked, held"
+// causeBeyond follows the name of the lock that the next waiter waits for.
+func (o obstacle) causeBeyond(span spanFormat) string {
+	switch holders := o.beyond.GetHolders(); {
+	case o.beyond.GetMissingSlots()+o.beyond.GetMissingSlotsAhead() > 0:
+		return "where too few slots are in service"
+	case len(holders) > 0:
+		others := len(holders) - 1 + int(o.beyond.GetUnlistedHolders())
+		return heldBy(lockview.OfHolder(holders[0], o.lock.Stamp), others, span)
 	}
-	if h.Kept {
-		text += fmt.Sprintf(": %s, and kept for another %s by ", h.State(), span(h.Left))
-	} else {
-		text += fmt.Sprintf(": %s for %s (lease expires in %s) by ", state, span(h.Age), span(h.Left))
+	return "whose lock-delay ends in " + span(output.Between(o.lock.Stamp, o.beyond.GetDelayedUntil()))
+}
+
+// heldBy names a holder, and counts the others.
+func heldBy(h lockview.Party, others int, span spanFormat) string {
+	text := fmt.Sprintf("held by %s for %s (lease expires in %s)", h.Who(), span(h.Age), span(h.Left))
+	switch {
+	case h.Kept:
+		text = fmt.Sprintf("last held by %s (%s), and kept for another %s", h.Who(), h.State(), span(h.Left))
+	case h.Revoked:
+		text = "revoked, " + text
 	}
 	if others > 0 {
-		text += output.Count(others, "other") + " and "
+		text += ", with " + output.Count(others, "other holder")
 	}
-	return text + h.Who()
+	return text
 }

@@ -70,7 +70,7 @@ func (o obstacle) refusalCause() string {
 	case o.lock.GetDelayedUntil() != 0 && len(o.holders) == 0:
 		return "a holder lost it, and the lock-delay ends in " + human.Span(o.delay())
 	case o.behindNext():
-		return "it goes first to " + o.describeNext(human.Span)
+		return "next in the queue is " + o.describeNext(human.Span)
 	}
 	text := describeHolder(lockview.OfHolder(o.holders[0], o.lock.Stamp))
 	if n := o.earlierHolders() - 1; n > 0 {

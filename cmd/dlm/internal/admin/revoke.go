@@ -202,5 +202,6 @@ func (v *RevokeView) table(w io.Writer) {
 	if v.blocked > 0 {
 		output.Line(w, fmt.Sprintf("the next holder waits up to %s for the previous one to confirm that it has stopped",
 			human.Span(v.blocked)))
+		output.Line(w, "if you are sure that the previous holder is dead, repeat the command with --now")
 	}
 }

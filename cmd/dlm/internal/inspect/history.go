@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -153,6 +154,9 @@ func printHistory(
 		empty = false
 		endedLine(w, v)
 	})
+	if errors.Is(err, client.ErrDenied) && filter.Prefix == "" {
+		return fmt.Errorf("%w; add a prefix that you may read, as in 'dlm history PREFIX'", err)
+	}
 	if err == nil && empty && out != "json" {
 		explainEmptyHistory(ctx, g, c)
 	}

@@ -55,7 +55,7 @@ func viewObstacle(o *dlmv1.Obstacle, stamp uint64) obstacle {
 	}
 	v.DelaySecs = output.Secs(v.delay)
 	if o.GetBehind() != nil {
-		v.behind = new(viewWaiter(o.GetBehind(), stamp))
+		v.behind = new(OfWaiter(o.GetBehind(), stamp))
 	}
 	for _, h := range o.GetHolders() {
 		v.Holds = append(v.Holds, h.GetToken())
@@ -113,20 +113,25 @@ func NeedsSlots(missing uint64) string {
 	return "needs " + output.Count(int(missing), "more slot") + " in service"
 }
 
-// NextWaiter describes the waiter in Obstacle.behind.
-func NextWaiter(o *dlmv1.Obstacle, stamp uint64) string { return viewObstacle(o, stamp).nextWaiter() }
+// Need says what is special about a waiter's request, to follow "which". It is "" for a plain request.
+func (p Party) Need(missingSlots uint64) string {
+	switch {
+	case missingSlots > 0:
+		return NeedsSlots(missingSlots)
+	case p.Together > 0:
+		return fmt.Sprintf("needs %d locks at once", p.Together)
+	case p.Replaces != 0:
+		return "upgrades its hold"
+	case p.Weight > 1:
+		return fmt.Sprintf("needs %d slots", p.Weight)
+	}
+	return ""
+}
 
 func (o obstacle) nextWaiter() string {
 	text := "the next waiter"
-	switch next := o.behind; {
-	case o.MissingSlotsAhead > 0:
-		text += ", which " + NeedsSlots(o.MissingSlotsAhead)
-	case next.Together > 0:
-		text += fmt.Sprintf(", which needs %d locks at once", next.Together)
-	case next.Replaces != 0:
-		text += ", which upgrades its hold"
-	case next.Weight > 1:
-		text += fmt.Sprintf(", which needs %d slots", next.Weight)
+	if need := o.behind.Need(o.MissingSlotsAhead); need != "" {
+		text += ", which " + need
 	}
 	return text + ": " + o.behind.Who()
 }

@@ -86,7 +86,7 @@ func OfHolder(h *dlmv1.Holder, stamp uint64) Party {
 	return p
 }
 
-func viewWaiter(w *dlmv1.Waiter, stamp uint64) Party {
+func OfWaiter(w *dlmv1.Waiter, stamp uint64) Party {
 	p := Party{
 		Session: w.GetSession(), Label: w.GetLabel(), Client: w.GetWho(), Mode: output.ModeName(w.GetMode()),
 		Weight: w.GetWeight(), Together: w.GetTogether(), Replaces: w.GetReplaces(),
@@ -111,7 +111,7 @@ func Of(l client.LockInfo) Lock {
 		v.Holders = append(v.Holders, OfHolder(h, l.Stamp))
 	}
 	for _, w := range l.GetWaiters() {
-		p := viewWaiter(w, l.Stamp)
+		p := OfWaiter(w, l.Stamp)
 		p.BlockedBy = viewExplanation(l.ExplanationOf(w), l.Stamp)
 		v.Waiters = append(v.Waiters, p)
 	}
@@ -179,7 +179,7 @@ func (p Party) share(l Lock) string {
 		return p.Mode + ", has it shared"
 	case p.Weight == 0:
 		return p.Mode
-	case l.Permits == 0: // a paused pool
+	case p.Weight > l.Permits: // a paused or blocked pool
 		return fmt.Sprintf("%s %d", p.Mode, p.Weight)
 	case len(p.Slots) > 0:
 		return fmt.Sprintf("%s %d/%d (%s)", p.Mode, p.Weight, l.Permits, DescribeSlots(p.Slots))

@@ -26,6 +26,9 @@ func (s *StatusLine) Set(text string) {
 	s.dirty = true
 }
 
+// Columns returns how many characters Set shows.
+func (s *StatusLine) Columns() int { return terminalWidth(os.Stderr) - 1 }
+
 func (s *StatusLine) Clear() {
 	if s.dirty {
 		fmt.Fprint(Stderr, "\r\x1b[K")
