@@ -153,9 +153,9 @@ func (d *Detector) GrantedPreVote(now time.Duration, rival, term uint64) {
 	case v.settle(rival, term):
 		v.withdrawn = true
 		d.awaitCandidate(now, rival)
-	case slices.Contains(v.answered, rival):
-		// The rival can receive, and its request is the newer one. A member that notices the
-		// failure late grants both.
+	case now >= v.openUntil && slices.Contains(v.answered, rival):
+		// This member's request has found no quorum in time, and the rival's is newer. A member
+		// that notices the failure late would grant both.
 		v.withdrawn = true
 	}
 }

@@ -191,7 +191,10 @@ func TestRivalsNewerRequestEndsACampaign(t *testing.T) {
 	d.Campaigned(now)
 	next, _ := d.CampaignAt()
 	d.PreVoteAnswered(1)
-	if d.GrantedPreVote(now+ms, 1, 2); !d.Withdrawn() {
+	if d.GrantedPreVote(now+ms, 1, 2); d.Withdrawn() {
+		t.Error("a near rival without a quorum ends the campaign before distant voters can answer")
+	}
+	if d.GrantedPreVote(d.RivalDeadline(), 1, 2); !d.Withdrawn() {
 		t.Error("both members would ask for votes")
 	}
 	if at, _ := d.CampaignAt(); at != next {
