@@ -36,7 +36,7 @@ func restoredLocks(t *testing.T, a *dlmv1.Acquire) []string {
 	x := newTable(t)
 	session, other := x.open(1), x.open(2)
 	if a.Pool {
-		x.want(x.do(other, setSize(a.Lock, 3)), ok)
+		x.want(x.do(other, acquirefields.DefinePool()), ok)
 	}
 	blocking := exclusive(a.Lock)
 	if a.Replaces != 0 {

@@ -58,18 +58,34 @@ func (c *Core) agesOf(l *lock) Ages {
 	if w := l.waiters.First; w != nil {
 		ages.Wait = c.now - w.since
 	}
-	if h := c.openEndedHold(l); h != nil {
-		at := h.options.get().blockedAt
-		if at != 0 && c.now-at <= blockingMemory {
-			ages.Blocking = at - h.granted
-		}
-	}
+	_, ages.Blocking = c.blockingHold(l)
 	return ages
 }
 
+// blockingHold returns Ages.Blocking, and the hold that has it. In a named pool, any hold can be the
+// newest one that a selector matches.
+func (c *Core) blockingHold(l *lock) (blocking *hold, age uint64) {
+	consider := func(h *hold) {
+		at := h.options.get().blockedAt
+		if at > h.granted+age && c.now-at <= blockingMemory {
+			blocking, age = h, at-h.granted
+		}
+	}
+	if c.namedOf(l.name) != nil {
+		for h := range l.holds.All() {
+			if h.deadline() == 0 {
+				consider(h)
+			}
+		}
+	} else if h := c.openEndedHold(l); h != nil {
+		consider(h)
+	}
+	return blocking, age
+}
+
 // noteFailedTry records that a try has found a lock busy. l may be nil.
-func (c *Core) noteFailedTry(l *lock) {
-	if h := c.openEndedHold(l); h != nil && c.now-h.granted >= minBlockingAge {
+func (c *Core) noteFailedTry(l *lock, asked *acquireOptions) {
+	if h := c.openEndedHoldFor(l, asked); h != nil && c.now-h.granted >= minBlockingAge {
 		c.changeOptions(h).blockedAt = c.now
 		c.locks.suspectIfStuck(h)
 	}
@@ -85,6 +101,27 @@ func (c *Core) openEndedHold(l *lock) *hold {
 		return nil
 	}
 	return l.holds.Last
+}
+
+// openEndedHoldFor is openEndedHold, but in a named pool only holds that an acquire could follow count.
+func (c *Core) openEndedHoldFor(l *lock, asked *acquireOptions) (newest *hold) {
+	if l == nil || c.namedOf(l.name) == nil {
+		return c.openEndedHold(l)
+	}
+	n, d := c.namedOf(l.name), asked.demand()
+	if n.fits(d, c.occupied(l)) { // it has failed for a claim, or at another lock
+		return nil
+	}
+	usable := n.usable(d)
+	for h := range c.locks.allHolds(l) {
+		if h.occupies().Overlaps(usable) {
+			newest = h
+		}
+	}
+	if newest == nil || newest.deadline() != 0 {
+		return nil
+	}
+	return newest
 }
 
 // OpenEndedHold returns the token and the age of a lock's newest hold. It returns 0, 0 if the lock has

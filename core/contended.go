@@ -6,18 +6,26 @@ import "dlm/core/internal/invariant"
 // only when a queue begins or ends, so an uncontended acquire never touches it.
 
 // pushWaiter appends a waiter to its lock's queue.
-func (t *lockTable) pushWaiter(w *waiter) {
+func (c *Core) pushWaiter(w *waiter) {
+	t := &c.locks
 	if w.lock.waiters.Len == 0 {
 		t.contended.Add(w.lock)
 	}
 	w.lock.waiters.Push(w)
+	if n := c.namedOf(w.lock.name); n != nil {
+		n.queue.Push(w.id, w.options.demand(), w)
+	}
 }
 
 // removeWaiter removes a waiter from its lock's queue.
-func (t *lockTable) removeWaiter(w *waiter) {
+func (c *Core) removeWaiter(w *waiter) {
+	t := &c.locks
 	w.lock.waiters.Remove(w)
 	if w.lock.waiters.Len == 0 {
 		t.contended.Remove(w.lock)
+	}
+	if n := c.namedOf(w.lock.name); n != nil {
+		n.queue.Remove(w.id)
 	}
 }
 

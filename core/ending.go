@@ -26,6 +26,7 @@ var declaredLosses = [...]declaredLoss{
 // was finished. The ending may be nil.
 func (c *Core) endAsDeclared(h *hold, ending *dlmv1.Ending, released dlmv1.EndedHold_End) {
 	c.storeExit(h, ending)
+	c.markSlots(h, ending)
 	if ending.IsLoss() {
 		loss := declaredLosses[ending.Kind]
 		c.holdEvent(EventLost, h, loss.reason, 0)
@@ -121,6 +122,10 @@ func checkEnding(m *dlmv1.Ending) rejection {
 		return unsupported("unknown kind of ending %d", m.Kind)
 	case m.IsLoss() && m.KeepNanos != 0:
 		return invalid("a hold that is given up cannot be kept")
+	case m.Why != "" && !m.Disable:
+		return invalid("an ending has a reason only if it disables slots")
+	case m.Why != "":
+		return checkSlotReason(m.Why)
 	}
 	return rejection{}
 }

@@ -1,6 +1,9 @@
 package core
 
-import dlmv1 "dlm/api/dlm/v1"
+import (
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/internal/inventory"
+)
 
 // An acquire is granted when, at each of its locks, it is next and the lock is available to it. An
 // explanation has an obstacle for each lock at which that is not so. Only the next waiter can hold up a
@@ -77,6 +80,9 @@ func (e *explainer) readableParts(w *waiter) (parts []*waiter, hidden bool) {
 
 // obstacle returns what keeps a waiter from its own lock, or nil.
 func (e *explainer) obstacle(w *waiter) *dlmv1.Obstacle {
+	if n := e.c.namedOf(w.lock.name); n != nil {
+		return e.namedObstacle(n, w)
+	}
 	l, own := w.lock, e.shortfallOf(w)
 	o := &dlmv1.Obstacle{Lock: l.name, DelayedUntil: l.delayedUntil(), MissingSlots: own.missingSlots}
 	available := own == (shortfall{}) && l.delay == nil
@@ -100,6 +106,8 @@ type shortfall struct {
 	except       uint64 // but for the one with this token, which the waiter upgrades
 	slotsBelow   uint64 // the holds of a pool's slots in service below this number are in the way
 	missingSlots uint64 // see Obstacle.missing_slots
+
+	named *inventory.Set // the holds of these slots of a named pool are in the way
 }
 
 func (e *explainer) shortfallOf(w *waiter) (s shortfall) {
@@ -132,6 +140,9 @@ func (s shortfall) includes(h *hold, p *pool) bool {
 	if s.allHolds {
 		return h.token != s.except
 	}
+	if s.named != nil {
+		return s.named.Overlaps(h.occupies())
+	}
 	for _, r := range h.slots() {
 		if r.First >= s.slotsBelow {
 			break
@@ -142,6 +153,8 @@ func (s shortfall) includes(h *hold, p *pool) bool {
 	}
 	return false
 }
+
+func (s shortfall) bySlots() bool { return s.slotsBelow > 0 || s.named != nil }
 
 // holdCount returns how many of a lock's holds are in the way, if allHolds is set, and otherwise 0.
 func (s shortfall) holdCount(all int) int {
@@ -159,7 +172,7 @@ func (s shortfall) holdCount(all int) int {
 func (e *explainer) nameHolders(o *dlmv1.Obstacle, l *lock, own, ahead shortfall) {
 	all, p := e.c.locks.holdCount(l), e.c.pools.find(l.name)
 	count := max(own.holdCount(all), ahead.holdCount(all))
-	bySlots := own.slotsBelow > 0 || ahead.slotsBelow > 0
+	bySlots := own.bySlots() || ahead.bySlots()
 	for h := range e.c.locks.allHolds(l) {
 		if !bySlots && len(o.Holders) == min(count, maxNamedHolders) {
 			o.UnlistedHolders = uint64(count - len(o.Holders))

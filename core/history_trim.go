@@ -31,7 +31,7 @@ const (
 
 func (r historyRecord) size() int {
 	texts := len(r.Lock) + len(r.Label) + len(r.Who) + len(r.Why) + len(r.ByLabel) + len(r.ByWho)
-	return recordBytes + texts + slotRangeBytes*len(r.Slots)
+	return recordBytes + texts + slotRangeBytes*len(r.Slots) + descriptionBytes(r.Slots)
 }
 
 // candidate is a record that trim may drop.

@@ -36,10 +36,11 @@ func (c *Core) lockInfo(from *dlmv1.GetLock, maxBytes int, withWaiters bool) (in
 	}
 	for w := c.waiterAfter(l, from.GetAfterWaiter()); w != nil; w = w.inLock.Next {
 		c.scanned++
-		if !fits(len(w.session.label) + len(w.session.who) + 48) {
+		listed := c.waiterInfo(w)
+		if !fits(len(w.session.label) + len(w.session.who) + len(listed.Selector) + len(listed.Matches) + 48) {
 			return info, size
 		}
-		info.Waiters = append(info.Waiters, c.waiterInfo(w))
+		info.Waiters = append(info.Waiters, listed)
 	}
 	return info, size
 }
@@ -125,6 +126,7 @@ func (c *Core) waiterInfo(w *waiter) *dlmv1.Waiter {
 		Mode: w.mode, Sequence: w.sequence, Since: w.since, WaitDeadline: w.timer.stamp(), Place: w.id,
 		Weight: w.options.get().weight, Replaces: w.replaces(),
 		Together: c.lockCount(w), SlotsBelow: c.slotsBelow(w),
+		Selector: string(w.options.get().selector), Matches: c.matchesOf(w),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core/internal/invariant"
+	"dlm/internal/inventory"
 )
 
 // A pool is a semaphore whose size the cluster stores. Its record is separate from the lock's, and
@@ -29,6 +30,7 @@ type pool struct {
 	name     string
 	size     uint64
 	disabled []*dlmv1.DisabledSlot // by slot; responses share the messages, so they are never modified
+	named    *namedSlots           // nil unless it has an inventory
 }
 
 // poolTable has the pools in the order of their names.
@@ -48,7 +50,9 @@ func (t poolTable) find(name string) *pool {
 
 func (t poolTable) disabledSlots() (n uint64) {
 	for _, p := range t {
-		n += uint64(len(p.disabled))
+		if p.named == nil { // a release can disable a named slot, and must not fail
+			n += uint64(len(p.disabled))
+		}
 	}
 	return n
 }
@@ -61,6 +65,9 @@ func (p *pool) searchDisabled(slot uint64) (at int, found bool) {
 
 // inService counts the slots below a number that are in service.
 func (p *pool) inService(below uint64) uint64 {
+	if p.named != nil {
+		return p.named.queue.InService().And(inventory.Below(below)).Len()
+	}
 	end := min(p.size, below)
 	disabled, _ := p.searchDisabled(end)
 	return end - uint64(disabled)
@@ -103,6 +110,9 @@ func (p *pool) lowestFree(taken slotSet, o *acquireOptions) (slots []*dlmv1.Slot
 
 // admit rejects a shared acquire that must not wait, because it would block the queue for ever.
 func (p *pool) admit(o *acquireOptions) rejection {
+	if o.isSemaphore() && p.named != nil {
+		return tooFewMatches(p.named.queue, o.demand())
+	}
 	if o.isSemaphore() && p.paused() {
 		return rejection{}
 	}
@@ -133,10 +143,15 @@ func (c *Core) poolConflict(name string, op *dlmv1.Acquire) rejection {
 	}
 	p, asked := c.pools.find(name), optionsOf(op)
 	switch {
+	case p == nil && op.Selector != "":
+		return rejectionf(dlmv1.Reason_REASON_NOT_FOUND, "there is no pool %q; 'dlm pools apply' defines one", name)
 	case p == nil && op.Pool:
 		return noPool(name)
 	case p == nil:
 		return rejection{}
+	case op.Selector != "" && p.named == nil:
+		const text = "the pool's slots have no names or attributes to select; 'dlm pools apply' adds them"
+		return rejectionf(dlmv1.Reason_REASON_OTHER_PERMITS, text)
 	case op.Replaces != 0: // a downgrade cannot wait
 		return p.canServe(&asked)
 	}
@@ -153,11 +168,17 @@ func (c *Core) pausedFor(name string, o *acquireOptions) bool {
 	if !o.isSemaphore() {
 		return false
 	}
+	if n := c.namedOf(name); n != nil {
+		return n.usable(o.demand()).Len() < o.weight
+	}
 	p := c.pools.find(name)
 	return p != nil && p.inService(o.permits) < o.weight
 }
 
-func poolPaused(name string) rejection {
+func (c *Core) poolPaused(name string) rejection {
+	if c.namedOf(name) != nil {
+		return rejectionf(dlmv1.Reason_REASON_NOT_ACQUIRED, "too few matching slots of the pool %q are in service", name)
+	}
 	return rejectionf(dlmv1.Reason_REASON_NOT_ACQUIRED, "the pool %q has no slot in service", name)
 }
 
@@ -203,11 +224,14 @@ func (c *Core) checkPool(p *pool) error {
 		}
 	}
 	l := c.locks.byName[p.name]
-	if l == nil {
-		return nil
-	}
 	if h := c.holdWithoutSlots(l); h != nil {
 		return invariant.Broken("the pool %q: hold %d has no slots", p.name, h.token)
+	}
+	if p.named != nil {
+		return c.checkNamed(p, l)
+	}
+	if l == nil {
+		return nil
 	}
 	for w := range l.waiters.All() {
 		if c.version >= Version8 && w.options.isSemaphore() {

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/core/internal/permission"
+	"dlm/internal/inventory"
 )
 
 // This file validates and applies ChangePool. No change touches a hold.
@@ -16,42 +16,83 @@ func (c *Core) checkChangePool(m *dlmv1.ChangePool) rejection {
 	if f := c.checkName("pool", m.Pool); f.reason != dlmv1.Reason_REASON_OK {
 		return f
 	}
+	if f := checkSlotReason(m.Why); f.reason != dlmv1.Reason_REASON_OK {
+		return f
+	}
 	namesSlot := m.Kind == dlmv1.ChangePool_KIND_DISABLE || m.Kind == dlmv1.ChangePool_KIND_ENABLE
 	switch {
-	case !utf8.ValidString(m.Why):
-		return invalid("the reason is not valid UTF-8")
-	case m.Kind < dlmv1.ChangePool_KIND_SET_SIZE || m.Kind > dlmv1.ChangePool_KIND_REMOVE:
-		return invalid("unknown kind of change %d: set the size, disable or enable a slot, or remove the pool", m.Kind)
+	case m.Kind < dlmv1.ChangePool_KIND_SET_SIZE || m.Kind > dlmv1.ChangePool_KIND_APPLY:
+		return invalid("unknown kind of change %d: set the size, disable or enable a slot, "+
+			"apply an inventory, or remove the pool", m.Kind)
 	case m.Size > dlmv1.MaxPoolSlots:
 		return invalid("the size is %d, at most %d is allowed", m.Size, dlmv1.MaxPoolSlots)
 	case m.Slot >= dlmv1.MaxPoolSlots:
 		return invalid("the slot is %d, at most %d is allowed", m.Slot, dlmv1.MaxPoolSlots-1)
-	case len(m.Why) > dlmv1.MaxSlotTextBytes:
-		return invalid("the reason has %d bytes, at most %d are allowed", len(m.Why), dlmv1.MaxSlotTextBytes)
 	case m.Size != 0 && m.Kind != dlmv1.ChangePool_KIND_SET_SIZE:
 		return invalid("%v takes no size", m.Kind)
-	case m.Slot != 0 && !namesSlot:
+	case (m.Slot != 0 || m.ListsSlots()) && !namesSlot:
 		return invalid("%v takes no slot", m.Kind)
 	case m.Why != "" && m.Kind != dlmv1.ChangePool_KIND_DISABLE:
 		return invalid("%v takes no reason", m.Kind)
+	case m.Kind == dlmv1.ChangePool_KIND_APPLY:
+		return checkInventory(m)
+	case m.HasApplyFields():
+		return invalid("%v takes none of the fields of an inventory", m.Kind)
+	}
+	return checkSlotLists(m)
+}
+
+func checkSlotReason(why string) rejection {
+	switch {
+	case !utf8.ValidString(why):
+		return invalid("the reason is not valid UTF-8")
+	case len(why) > dlmv1.MaxSlotTextBytes:
+		return invalid("the reason has %d bytes, at most %d are allowed", len(why), dlmv1.MaxSlotTextBytes)
+	}
+	return rejection{}
+}
+
+func checkSlotLists(m *dlmv1.ChangePool) rejection {
+	switch n := len(m.Slots) + len(m.Names); {
+	case n > 0 && m.Slot != 0:
+		return invalid("a change takes either one slot or lists of slots, not both")
+	case n > dlmv1.MaxPoolSlots:
+		return invalid("the change lists %d slots, at most %d are allowed", n, dlmv1.MaxPoolSlots)
+	case len(m.Slots) > 0 && slices.Max(m.Slots) >= dlmv1.MaxPoolSlots:
+		return invalid("the slot is %d, at most %d is allowed", slices.Max(m.Slots), dlmv1.MaxPoolSlots-1)
+	}
+	for _, name := range m.Names {
+		if err := inventory.CheckName(name); err != nil {
+			return invalid("%v", err)
+		}
 	}
 	return rejection{}
 }
 
 // changePool applies a change, and then serves the queue, in the same entry.
 func (c *Core) changePool(s *session, seq uint64, op *dlmv1.ChangePool) *dlmv1.Answer {
+	if op.Kind == dlmv1.ChangePool_KIND_APPLY {
+		return c.applyInventory(s, seq, op)
+	}
 	change, f := c.editPool(s, op)
 	if f.reason != dlmv1.Reason_REASON_OK {
 		return c.reject(s, seq, f)
 	}
 	rejected := uint64(0)
 	if change != "" {
-		c.event(Event{Kind: EventPool, Lock: op.Pool, By: s.id, Why: change})
+		c.poolEvent(s, op.Pool, change)
 		rejected = c.reviseQueue(op.Pool, op.Kind)
 	}
 	a := c.reply(s, seq, dlmv1.Reason_REASON_OK)
 	a.Length = rejected
 	return a
+}
+
+// poolEvent reports a change of a pool, unless it is "".
+func (c *Core) poolEvent(by *session, name, change string) {
+	if change != "" {
+		c.event(Event{Kind: EventPool, Lock: name, By: by.id, Why: change})
+	}
 }
 
 // editPool changes the pool's record. It describes the change, or returns "" if there was none.
@@ -64,29 +105,41 @@ func (c *Core) editPool(s *session, op *dlmv1.ChangePool) (change string, f reje
 		return c.definePool(op.Pool, op.Size)
 	case p == nil:
 		return "", noPool(op.Pool)
+	case op.Kind == dlmv1.ChangePool_KIND_SET_SIZE && p.named != nil:
+		return "", invalid("a named pool has the size of its inventory; use 'dlm pools apply', or disable slots")
 	case op.Kind == dlmv1.ChangePool_KIND_SET_SIZE:
 		return p.resize(op.Size), f
-	case op.Kind == dlmv1.ChangePool_KIND_ENABLE:
-		return p.enable(op.Slot), f
 	}
-	return c.disableSlot(s, p, op)
+	return c.changeService(s, p, op)
 }
 
 func (c *Core) definePool(name string, size uint64) (change string, f rejection) {
+	if f := c.mayDefinePool(name); f.reason != dlmv1.Reason_REASON_OK {
+		return "", f
+	}
+	c.addPool(name, size)
+	return fmt.Sprintf("defined with size %d", size), f
+}
+
+func (c *Core) mayDefinePool(name string) rejection {
 	if n := uint64(len(c.pools)); n >= dlmv1.MaxPools {
-		return "", limitReached(dlmv1.MaxPools, "too many pools: the cluster has %d, and the limit is %d", n)
+		return limitReached(dlmv1.MaxPools, "too many pools: the cluster has %d, and the limit is %d", n)
 	}
 	l := c.locks.byName[name]
 	if h := c.holdWithoutSlots(l); h != nil {
 		const format = "the lock cannot become a pool while it has shared holds without slots, such as that of session %d"
-		return "", rejectionf(dlmv1.Reason_REASON_IN_USE, format, h.session.id)
+		return rejectionf(dlmv1.Reason_REASON_IN_USE, format, h.session.id)
 	}
+	return rejection{}
+}
+
+func (c *Core) addPool(name string, size uint64) *pool {
 	at, _ := c.pools.search(name)
 	c.pools = slices.Insert(c.pools, at, &pool{name: strings.Clone(name), size: size})
-	if sem := c.locks.semaphores[l]; sem != nil {
+	if sem := c.locks.semaphores[c.locks.byName[name]]; sem != nil {
 		sem.total = pooledTotal
 	}
-	return fmt.Sprintf("defined with size %d", size), f
+	return c.pools[at]
 }
 
 func (c *Core) removePool(name string) (change string, f rejection) {
@@ -99,6 +152,7 @@ func (c *Core) removePool(name string) (change string, f rejection) {
 		return "", rejectionf(dlmv1.Reason_REASON_IN_USE, format, c.locks.holdCount(l), l.waiters.Len)
 	}
 	c.pools = slices.Delete(c.pools, at, at+1)
+	delete(c.named, name)
 	return "removed", f
 }
 
@@ -108,38 +162,6 @@ func (p *pool) resize(size uint64) (change string) {
 	}
 	p.size = size
 	return change
-}
-
-func (p *pool) enable(slot uint64) (change string) {
-	at, found := p.searchDisabled(slot)
-	if !found {
-		return ""
-	}
-	p.disabled = slices.Delete(p.disabled, at, at+1)
-	return fmt.Sprintf("slot %d enabled", slot)
-}
-
-func (c *Core) disableSlot(s *session, p *pool, op *dlmv1.ChangePool) (change string, f rejection) {
-	at, found := p.searchDisabled(op.Slot)
-	switch n := c.pools.disabledSlots(); {
-	case found && (op.Why == "" || op.Why == p.disabled[at].Why):
-		return "", f
-	case found:
-	case n >= dlmv1.MaxDisabledSlots:
-		const format = "too many disabled slots: all pools together have %d, and the limit is %d"
-		return "", limitReached(dlmv1.MaxDisabledSlots, format, n)
-	default:
-		p.disabled = slices.Insert(p.disabled, at, nil)
-	}
-	label := strings.ToValidUTF8(s.label[:min(len(s.label), dlmv1.MaxSlotTextBytes)], "")
-	p.disabled[at] = &dlmv1.DisabledSlot{
-		Slot: op.Slot, Why: op.Why, ByLabel: strings.Clone(label), ByWho: permission.ClientName(s.who), UnixMillis: c.date(),
-	}
-	change = fmt.Sprintf("slot %d disabled", op.Slot)
-	if op.Why != "" {
-		change += ": " + op.Why
-	}
-	return change, f
 }
 
 // reviseQueue rejects the waiters that a changed pool cannot serve, and then serves the others.

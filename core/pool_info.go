@@ -5,18 +5,49 @@ import (
 	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/internal/inventory"
 )
 
 // Pools describes all pools, in the order of their names.
 func (c *Core) Pools() (all []*dlmv1.PoolInfo) {
 	for _, p := range c.pools {
-		all = append(all, c.poolInfo(p))
+		all = append(all, c.listedPool(p))
 	}
 	return all
 }
 
+// listedPool is poolInfo with the inventory, which is too large for every read of the lock.
+func (c *Core) listedPool(p *pool) *dlmv1.PoolInfo {
+	info := c.poolInfo(p)
+	info.Inventory = p.inventoryMessage()
+	return info
+}
+
+func (p *pool) inventoryMessage() []*dlmv1.SlotRange {
+	if p.named == nil {
+		return nil
+	}
+	return p.named.describe(p.named.inventory.Present())
+}
+
+func rangesOf(slots inventory.Set) (ranges []*dlmv1.SlotRange) {
+	end := -1
+	for n := range slots.All() {
+		if n != end {
+			ranges = append(ranges, &dlmv1.SlotRange{First: uint64(n)})
+		}
+		ranges[len(ranges)-1].Count++
+		end = n + 1
+	}
+	return ranges
+}
+
 func (c *Core) poolInfo(p *pool) *dlmv1.PoolInfo {
 	info := &dlmv1.PoolInfo{Pool: p.name, Size: p.size, InService: p.inService(anySlot), Disabled: slices.Clone(p.disabled)}
+	if p.named != nil {
+		info.Named = true
+		info.Vacant = rangesOf(inventory.Below(p.size).Without(p.named.inventory.Present()))
+	}
 	l := c.locks.byName[p.name]
 	if l == nil {
 		return info
@@ -31,7 +62,7 @@ func (c *Core) poolInfo(p *pool) *dlmv1.PoolInfo {
 	info.Exclusive = h != nil && h.mode == dlmv1.Mode_MODE_EXCLUSIVE
 	info.Waiters = uint64(l.waiters.Len)
 	info.DelayedUntil = l.delayedUntil()
-	if next := c.nextWaiter(l); next != nil {
+	if next := c.nextWaiter(l); next != nil && p.named == nil {
 		info.MissingSlots = p.missingSlots(next)
 	}
 	return info
@@ -73,6 +104,14 @@ func (c *Core) slotsBelow(w *waiter) uint64 {
 	return 0
 }
 
+// matchesOf returns the value of Waiter.matches.
+func (c *Core) matchesOf(w *waiter) []byte {
+	if n := c.namedOf(w.lock.name); n != nil && w.options.isSemaphore() {
+		return n.usable(w.options.demand()).Bitmap()
+	}
+	return nil
+}
+
 // listPools lists the pools for which visible is true.
 func (c *Core) listPools(a *dlmv1.ReadAnswer, op *dlmv1.ListPools, visible func(name string) bool) rejection {
 	if op.GetPool() != "" {
@@ -96,7 +135,7 @@ func (c *Core) listPools(a *dlmv1.ReadAnswer, op *dlmv1.ListPools, visible func(
 			a.More = true
 			break
 		}
-		info := c.poolInfo(p)
+		info := c.listedPool(p)
 		a.Pools = append(a.Pools, info)
 		bytes += info.SizeVT()
 	}
@@ -114,6 +153,6 @@ func (c *Core) getPool(a *dlmv1.ReadAnswer, op *dlmv1.ListPools) rejection {
 	if p == nil {
 		return noPool(op.Pool)
 	}
-	a.Pools = []*dlmv1.PoolInfo{c.poolInfo(p)}
+	a.Pools = []*dlmv1.PoolInfo{c.listedPool(p)}
 	return rejection{}
 }

@@ -52,7 +52,7 @@ func (c *Core) takenSlots(l *lock) slotSet {
 func (h *hold) slots() []*dlmv1.SlotRange { return h.options.get().slots }
 
 // slotsBytes estimates the size of the hold's slots in a response.
-func (h *hold) slotsBytes() int { return 24 * len(h.slots()) }
+func (h *hold) slotsBytes() int { return 24*len(h.slots()) + descriptionBytes(h.slots()) }
 
 // lowestFree returns the n lowest numbers that are not in the set, or nil if they are too scattered.
 func (s slotSet) lowestFree(n uint64) (free []*dlmv1.SlotRange) {
@@ -124,6 +124,9 @@ func (c *Core) checkSemaphoreSlots(l *lock) error {
 		o, count := h.options.get(), uint64(0)
 		for _, r := range o.slots {
 			count += r.Count
+			if r.Named != nil && c.namedOf(l.name) == nil {
+				return invariant.Broken("hold %d has a named slot, but %q has no inventory", h.token, l.name)
+			}
 		}
 		if len(o.slots) > 0 && count != o.weight {
 			return invariant.Broken("hold %d has %d slots, but the weight %d", h.token, count, o.weight)

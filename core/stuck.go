@@ -26,10 +26,11 @@ func (t *lockTable) suspectIfStuck(h *hold) {
 
 // stuckHold returns the hold for which the alert counts a lock, or nil.
 func (c *Core) stuckHold(l *lock) *hold {
-	if c.agesOf(l).Blocking <= stuckAge {
+	h, age := c.blockingHold(l)
+	if age <= stuckAge {
 		return nil
 	}
-	return c.openEndedHold(l)
+	return h
 }
 
 // maxUnlistedMarks bounds the search for a failed try among the holds that a read does not list.
@@ -41,6 +42,10 @@ func (c *Core) addFailedTry(info *dlmv1.LockInfo, l *lock) {
 	if len(info.Holders) == 0 {
 		return
 	}
+	if c.namedOf(l.name) != nil {
+		c.addOwnFailedTries(info.Holders, l)
+		return
+	}
 	marked := c.lastMarkedHold(l, info.Holders)
 	if marked == nil {
 		return
@@ -50,6 +55,20 @@ func (c *Core) addFailedTry(info *dlmv1.LockInfo, l *lock) {
 		alsoInTheWay := holder.Token < marked.token && (p == nil || p.anyInService(holder.Slots))
 		if holder.Token == marked.token || alsoInTheWay {
 			holder.FailedTry = marked.options.blockedAt
+		}
+	}
+}
+
+// addOwnFailedTries is addFailedTry for a named pool, where a try need not have wanted the older holds.
+func (c *Core) addOwnFailedTries(listed []*dlmv1.Holder, l *lock) {
+	for h := range c.locks.allHolds(l) {
+		c.scanned++
+		if h.token != listed[0].Token {
+			continue
+		}
+		listed[0].FailedTry = h.options.get().blockedAt
+		if listed = listed[1:]; len(listed) == 0 {
+			return
 		}
 	}
 }

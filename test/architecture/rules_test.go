@@ -35,6 +35,7 @@ const (
 	whole    = "dlm/internal/wholefile"
 	holdend  = "dlm/internal/holdend"
 	acl      = "dlm/internal/acl"
+	named    = "dlm/internal/inventory"
 	jwttext  = "dlm/internal/jwttext"
 	oidc     = "dlm/grpcserver/internal/oidc"
 	refusal  = "dlm/internal/refusal"
@@ -62,7 +63,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/core", why: "the lock table is a function of the log: it must not know how entries are stored, replicated or sent",
-		ours: []string{api, acl, jwttext, "dlm/core/internal/"}, theirs: []string{protobuf}, pure: true,
+		ours: []string{api, acl, jwttext, named, "dlm/core/internal/"}, theirs: []string{protobuf}, pure: true,
 	},
 	{pkg: "dlm/core/internal/invariant", why: "it is only an error", pure: true},
 	{
@@ -221,11 +222,11 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/engine/...", why: "the engine decides and its callers do: the simulator drives the same code as the library",
-		ours: []string{api, "dlm/client/engine/internal/"}, theirs: []string{protobuf}, pure: true,
+		ours: []string{api, named, "dlm/client/engine/internal/"}, theirs: []string{protobuf}, pure: true,
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, deadlock, jwttext, labels, reach, refusal, samefile, slewed, steady, testhook, textfile},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, deadlock, jwttext, labels, named, reach, refusal, samefile, slewed, steady, testhook, textfile},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
@@ -278,6 +279,11 @@ var rules = []rule{
 	},
 	{pkg: labels, why: "the client and the command line write labels in the forms that the deadlock search reads"},
 	{pkg: deadlock, why: "the search is a function of the locks that the client, dlm or the web page has read", ours: []string{labels}},
+	{pkg: named, why: "the lock table, the client and the command line match selectors in one way", pure: true},
+	{
+		pkg: "dlm/core/internal/claims", why: "the queue rule of named pools knows neither sessions nor messages",
+		ours: []string{named, "dlm/core/internal/container"}, pure: true,
+	},
 	{pkg: testhook, why: "both the client and dlmtest import it"},
 	{pkg: reach, why: "it connects to an address, and does not know what listens there"},
 	{
@@ -384,7 +390,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{memberid, api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, deadlock, jwttext, labels, reach, refusal, samefile, secrets, slewed, steady, textfile, whole, holdend},
+		ours:   []string{memberid, api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, deadlock, jwttext, labels, named, reach, refusal, samefile, secrets, slewed, steady, textfile, whole, holdend},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{

@@ -299,6 +299,9 @@ const (
 	ChangePool_KIND_ENABLE  ChangePool_Kind = 3
 	// Fails with REASON_IN_USE while the pool has holders or waiters.
 	ChangePool_KIND_REMOVE ChangePool_Kind = 4
+	// Replaces the inventory, and defines the pool if necessary. A name keeps its number and its marks.
+	// Fails with REASON_IN_USE if it would change or remove a held slot. Since Batch.version 9.
+	ChangePool_KIND_APPLY ChangePool_Kind = 5
 )
 
 // Enum value maps for ChangePool_Kind.
@@ -309,6 +312,7 @@ var (
 		2: "KIND_DISABLE",
 		3: "KIND_ENABLE",
 		4: "KIND_REMOVE",
+		5: "KIND_APPLY",
 	}
 	ChangePool_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -316,6 +320,7 @@ var (
 		"KIND_DISABLE":     2,
 		"KIND_ENABLE":      3,
 		"KIND_REMOVE":      4,
+		"KIND_APPLY":       5,
 	}
 )
 
@@ -398,7 +403,7 @@ func (x Notice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Notice_Kind.Descriptor instead.
 func (Notice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31, 0}
 }
 
 type EndedHold_End int32
@@ -469,7 +474,7 @@ func (x EndedHold_End) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EndedHold_End.Descriptor instead.
 func (EndedHold_End) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43, 0}
 }
 
 // Request is one operation from a client. It is proposed, logged and applied in this form.
@@ -1125,7 +1130,16 @@ type Ending struct {
 	// is shortened, if the limits or the caller's permissions would not let an acquire ask for it now.
 	KeepNanos uint64 `protobuf:"varint,2,opt,name=keep_nanos,json=keepNanos,proto3" json:"keep_nanos,omitempty"`
 	// The exit status of the work's command, or 128 plus the number of the signal that ended it.
-	ExitStatus    *uint32 `protobuf:"varint,3,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
+	ExitStatus *uint32 `protobuf:"varint,3,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
+	// The remaining fields affect only named slots, so an exclusive hold ignores them. Send them only for
+	// such slots: before Batch.version 9, the request fails with REASON_UNSUPPORTED.
+	//
+	// With KIND_FINISHED: the next holder need not clean the slots up.
+	Clean bool `protobuf:"varint,4,opt,name=clean,proto3" json:"clean,omitempty"`
+	// Disables the slots before any waiter gets them, if the caller may still acquire them.
+	Disable bool `protobuf:"varint,5,opt,name=disable,proto3" json:"disable,omitempty"`
+	// With `disable`: an explanation of up to 256 bytes.
+	Why           string `protobuf:"bytes,6,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1179,6 +1193,27 @@ func (x *Ending) GetExitStatus() uint32 {
 		return *x.ExitStatus
 	}
 	return 0
+}
+
+func (x *Ending) GetClean() bool {
+	if x != nil {
+		return x.Clean
+	}
+	return false
+}
+
+func (x *Ending) GetDisable() bool {
+	if x != nil {
+		return x.Disable
+	}
+	return false
+}
+
+func (x *Ending) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
 }
 
 // Acquire requests a lock. If it has to wait, the server pushes a KIND_QUEUED notice, and repeats
@@ -1267,7 +1302,12 @@ type Acquire struct {
 	MinHoldNanos uint64 `protobuf:"varint,14,opt,name=min_hold_nanos,json=minHoldNanos,proto3" json:"min_hold_nanos,omitempty"`
 	// Takes `weight` slots of a pool, whatever its size; see ChangePool. Requires MODE_SHARED and no
 	// permits. It fails with REASON_NOT_FOUND if the lock is not a pool. Since Batch.version 7.
-	Pool          bool `protobuf:"varint,15,opt,name=pool,proto3" json:"pool,omitempty"`
+	Pool bool `protobuf:"varint,15,opt,name=pool,proto3" json:"pool,omitempty"`
+	// Takes only named slots that meet all of up to 8 terms, as in "os=android,name!=pixel-a". A missing
+	// attribute counts as empty. At most 1024 bytes. Requires `pool`, and excludes `also` and `replaces`.
+	// If fewer slots match than `weight`, the acquire fails with REASON_OTHER_PERMITS, and `limit` is their
+	// number. Since Batch.version 9.
+	Selector      string `protobuf:"bytes,16,opt,name=selector,proto3" json:"selector,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1407,6 +1447,13 @@ func (x *Acquire) GetPool() bool {
 	return false
 }
 
+func (x *Acquire) GetSelector() string {
+	if x != nil {
+		return x.Selector
+	}
+	return ""
+}
+
 // Abandon is logged by the server when the call of an Acquire with `cancel_with_call` ends without
 // an answer, or its leader has been replaced.
 type Abandon struct {
@@ -1530,7 +1577,7 @@ type Release struct {
 	// holder's token. It is 0 if the session is not waiting or cannot have the lock now, in which
 	// case the lock goes to the next waiter as usual.
 	To uint64 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
-	// With `to`, it may have only an exit status.
+	// With `to`, it can neither give the hold up nor keep it.
 	Ending        *Ending `protobuf:"bytes,4,opt,name=ending,proto3" json:"ending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2074,7 +2121,13 @@ func (x *Delete) GetToken() uint64 {
 // A shared acquire without `pool` or `permits` fails with the same reason. Since Batch.version 8,
 // KIND_ENABLE rejects no waiter.
 //
-// Returns: length, the number of waiting acquires that the change has rejected.
+// A named pool has an inventory, and other rules for waiters. An acquire fails only if too few slots
+// match it, in service or not. A waiter claims its matches in service, unless they are too few, and an
+// exclusive waiter claims all slots. Nobody gets a slot that an older waiter claims, except from its
+// holder by Release.to. KIND_SET_SIZE and Acquire.replaces fail with REASON_INVALID.
+//
+// Returns: length, the number of waiting acquires that the change has rejected. KIND_APPLY also returns
+// slots: first each removed or changed slot as it was, with the count 0, and then each added or changed one.
 type ChangePool struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Pool  string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
@@ -2084,7 +2137,19 @@ type ChangePool struct {
 	// For KIND_DISABLE and KIND_ENABLE: 0 to 999.
 	Slot uint64 `protobuf:"varint,4,opt,name=slot,proto3" json:"slot,omitempty"`
 	// For KIND_DISABLE: an explanation of up to 256 bytes. If it is empty, an earlier one stays.
-	Why           string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	// Instead of `slot`: up to 1000 slots, by number and by name, which all change at once. In a named pool
+	// each must exist, or the change fails with REASON_NOT_FOUND. Since Batch.version 9.
+	Slots []uint64 `protobuf:"varint,6,rep,packed,name=slots,proto3" json:"slots,omitempty"`
+	Names []string `protobuf:"bytes,7,rep,name=names,proto3" json:"names,omitempty"`
+	// The remaining fields are for KIND_APPLY. The inventory has 1 to 1000 slots.
+	Inventory []*ChangePool_Slot `protobuf:"bytes,8,rep,name=inventory,proto3" json:"inventory,omitempty"`
+	// Removes the slots that the inventory lacks. Otherwise they make it fail with REASON_INVALID.
+	Prune bool `protobuf:"varint,9,opt,name=prune,proto3" json:"prune,omitempty"`
+	// Lets a pool get its first names while it has holders. The inventory must number the slots as they do.
+	NameHeld bool `protobuf:"varint,10,opt,name=name_held,json=nameHeld,proto3" json:"name_held,omitempty"`
+	// Returns the same answer, but changes nothing.
+	DryRun        bool `protobuf:"varint,11,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2152,6 +2217,48 @@ func (x *ChangePool) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *ChangePool) GetSlots() []uint64 {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
+}
+
+func (x *ChangePool) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *ChangePool) GetInventory() []*ChangePool_Slot {
+	if x != nil {
+		return x.Inventory
+	}
+	return nil
+}
+
+func (x *ChangePool) GetPrune() bool {
+	if x != nil {
+		return x.Prune
+	}
+	return false
+}
+
+func (x *ChangePool) GetNameHeld() bool {
+	if x != nil {
+		return x.NameHeld
+	}
+	return false
+}
+
+func (x *ChangePool) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
 }
 
 // SetLimits changes the cluster's limits. A zero field leaves that limit unchanged. A smaller
@@ -3056,9 +3163,11 @@ func (x *Answer) GetSlots() []*SlotRange {
 // as its weight, and keeps them for as long as it keeps its permits. A hold that was granted before
 // Batch.version 4 has none.
 type SlotRange struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
-	Count         uint64                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	First uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Count uint64                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	// In a named pool, each slot of a hold is a range of its own, with this description.
+	Named         *NamedSlot `protobuf:"bytes,3,opt,name=named,proto3" json:"named,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3107,6 +3216,76 @@ func (x *SlotRange) GetCount() uint64 {
 	return 0
 }
 
+func (x *SlotRange) GetNamed() *NamedSlot {
+	if x != nil {
+		return x.Named
+	}
+	return nil
+}
+
+// NamedSlot describes a slot of a pool's inventory.
+type NamedSlot struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// As in "nfc=yes,os=android". A value has no comma, but may have "=". The history omits them.
+	Attributes string `protobuf:"bytes,2,opt,name=attributes,proto3" json:"attributes,omitempty"`
+	// The last holder has not released the slot with Ending.clean. A hold has the mark from before its grant.
+	Dirty         bool `protobuf:"varint,3,opt,name=dirty,proto3" json:"dirty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamedSlot) Reset() {
+	*x = NamedSlot{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamedSlot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamedSlot) ProtoMessage() {}
+
+func (x *NamedSlot) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamedSlot.ProtoReflect.Descriptor instead.
+func (*NamedSlot) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *NamedSlot) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NamedSlot) GetAttributes() string {
+	if x != nil {
+		return x.Attributes
+	}
+	return ""
+}
+
+func (x *NamedSlot) GetDirty() bool {
+	if x != nil {
+		return x.Dirty
+	}
+	return false
+}
+
 // Hold is one hold of a session.
 type Hold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3126,7 +3305,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3138,7 +3317,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3151,7 +3330,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Hold) GetLock() string {
@@ -3216,7 +3395,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3228,7 +3407,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3241,7 +3420,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Loss) GetLock() string {
@@ -3290,7 +3469,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3302,7 +3481,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3315,7 +3494,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Notice) GetKind() Notice_Kind {
@@ -3401,7 +3580,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3413,7 +3592,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3426,7 +3605,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Read) GetId() uint64 {
@@ -3679,7 +3858,7 @@ type GetLock struct {
 
 func (x *GetLock) Reset() {
 	*x = GetLock{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3691,7 +3870,7 @@ func (x *GetLock) String() string {
 func (*GetLock) ProtoMessage() {}
 
 func (x *GetLock) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3704,7 +3883,7 @@ func (x *GetLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLock.ProtoReflect.Descriptor instead.
 func (*GetLock) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetLock) GetLock() string {
@@ -3759,7 +3938,7 @@ type ListLocks struct {
 
 func (x *ListLocks) Reset() {
 	*x = ListLocks{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3771,7 +3950,7 @@ func (x *ListLocks) String() string {
 func (*ListLocks) ProtoMessage() {}
 
 func (x *ListLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3784,7 +3963,7 @@ func (x *ListLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocks.ProtoReflect.Descriptor instead.
 func (*ListLocks) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{33}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListLocks) GetPrefix() string {
@@ -3837,7 +4016,7 @@ type WatchLocks struct {
 
 func (x *WatchLocks) Reset() {
 	*x = WatchLocks{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3849,7 +4028,7 @@ func (x *WatchLocks) String() string {
 func (*WatchLocks) ProtoMessage() {}
 
 func (x *WatchLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3862,7 +4041,7 @@ func (x *WatchLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLocks.ProtoReflect.Descriptor instead.
 func (*WatchLocks) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{34}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WatchLocks) GetPrefix() string {
@@ -3906,7 +4085,7 @@ type ListSessions struct {
 
 func (x *ListSessions) Reset() {
 	*x = ListSessions{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3918,7 +4097,7 @@ func (x *ListSessions) String() string {
 func (*ListSessions) ProtoMessage() {}
 
 func (x *ListSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3931,7 +4110,7 @@ func (x *ListSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessions.ProtoReflect.Descriptor instead.
 func (*ListSessions) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{35}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListSessions) GetAfter() uint64 {
@@ -3961,7 +4140,7 @@ type CheckToken struct {
 
 func (x *CheckToken) Reset() {
 	*x = CheckToken{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3973,7 +4152,7 @@ func (x *CheckToken) String() string {
 func (*CheckToken) ProtoMessage() {}
 
 func (x *CheckToken) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3986,7 +4165,7 @@ func (x *CheckToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckToken.ProtoReflect.Descriptor instead.
 func (*CheckToken) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{36}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CheckToken) GetLock() string {
@@ -4017,7 +4196,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4029,7 +4208,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4042,7 +4221,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{37}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListFiles) GetPrefix() string {
@@ -4082,7 +4261,7 @@ type ReadFile struct {
 
 func (x *ReadFile) Reset() {
 	*x = ReadFile{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4094,7 +4273,7 @@ func (x *ReadFile) String() string {
 func (*ReadFile) ProtoMessage() {}
 
 func (x *ReadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4107,7 +4286,7 @@ func (x *ReadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFile.ProtoReflect.Descriptor instead.
 func (*ReadFile) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{38}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReadFile) GetFile() string {
@@ -4139,7 +4318,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4151,7 +4330,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4164,7 +4343,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{39}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40}
 }
 
 // ListHolds lists a session's holds, except revoked ones. The list is empty if no such session is
@@ -4191,7 +4370,7 @@ type ListHolds struct {
 
 func (x *ListHolds) Reset() {
 	*x = ListHolds{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4203,7 +4382,7 @@ func (x *ListHolds) String() string {
 func (*ListHolds) ProtoMessage() {}
 
 func (x *ListHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4216,7 +4395,7 @@ func (x *ListHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHolds.ProtoReflect.Descriptor instead.
 func (*ListHolds) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListHolds) GetSession() uint64 {
@@ -4256,8 +4435,9 @@ type ListHistory struct {
 	Limit uint64 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	// List only holds that were lost.
 	Losses bool `protobuf:"varint,5,opt,name=losses,proto3" json:"losses,omitempty"`
-	// List only holds with this text in their lock's name, label or principal, in any letter case, or
-	// whose session has this ID. Older servers ignore this field and the next.
+	// List only holds with this text in their lock's name, a slot's name, their label or their principal,
+	// in any letter case, or whose session has this ID.
+	// Older servers ignore this field and the next.
 	Find string `protobuf:"bytes,6,opt,name=find,proto3" json:"find,omitempty"`
 	// List only holds of this session.
 	Session       uint64 `protobuf:"varint,7,opt,name=session,proto3" json:"session,omitempty"`
@@ -4267,7 +4447,7 @@ type ListHistory struct {
 
 func (x *ListHistory) Reset() {
 	*x = ListHistory{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4279,7 +4459,7 @@ func (x *ListHistory) String() string {
 func (*ListHistory) ProtoMessage() {}
 
 func (x *ListHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4292,7 +4472,7 @@ func (x *ListHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHistory.ProtoReflect.Descriptor instead.
 func (*ListHistory) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListHistory) GetPrefix() string {
@@ -4381,7 +4561,7 @@ type EndedHold struct {
 
 func (x *EndedHold) Reset() {
 	*x = EndedHold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4573,7 @@ func (x *EndedHold) String() string {
 func (*EndedHold) ProtoMessage() {}
 
 func (x *EndedHold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +4586,7 @@ func (x *EndedHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedHold.ProtoReflect.Descriptor instead.
 func (*EndedHold) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *EndedHold) GetNumber() uint64 {
@@ -4565,7 +4745,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4577,7 +4757,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4590,7 +4770,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Browse) GetView() isBrowse_View {
@@ -4731,7 +4911,7 @@ type BrowseAnswer struct {
 
 func (x *BrowseAnswer) Reset() {
 	*x = BrowseAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4743,7 +4923,7 @@ func (x *BrowseAnswer) String() string {
 func (*BrowseAnswer) ProtoMessage() {}
 
 func (x *BrowseAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4756,7 +4936,7 @@ func (x *BrowseAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrowseAnswer.ProtoReflect.Descriptor instead.
 func (*BrowseAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *BrowseAnswer) GetPartial() bool {
@@ -4880,7 +5060,7 @@ type SessionLock struct {
 
 func (x *SessionLock) Reset() {
 	*x = SessionLock{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4892,7 +5072,7 @@ func (x *SessionLock) String() string {
 func (*SessionLock) ProtoMessage() {}
 
 func (x *SessionLock) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4905,7 +5085,7 @@ func (x *SessionLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLock.ProtoReflect.Descriptor instead.
 func (*SessionLock) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SessionLock) GetLock() *LockInfo {
@@ -4962,7 +5142,7 @@ type ListPools struct {
 
 func (x *ListPools) Reset() {
 	*x = ListPools{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4974,7 +5154,7 @@ func (x *ListPools) String() string {
 func (*ListPools) ProtoMessage() {}
 
 func (x *ListPools) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4987,7 +5167,7 @@ func (x *ListPools) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPools.ProtoReflect.Descriptor instead.
 func (*ListPools) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{46}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListPools) GetPrefix() string {
@@ -5038,14 +5218,20 @@ type PoolInfo struct {
 	// grants nothing until that waiter leaves, or more slots are in service.
 	MissingSlots uint64 `protobuf:"varint,10,opt,name=missing_slots,json=missingSlots,proto3" json:"missing_slots,omitempty"`
 	// The stamp at which the lock-delay ends. 0 if there is none.
-	DelayedUntil  uint64 `protobuf:"varint,11,opt,name=delayed_until,json=delayedUntil,proto3" json:"delayed_until,omitempty"`
+	DelayedUntil uint64 `protobuf:"varint,11,opt,name=delayed_until,json=delayedUntil,proto3" json:"delayed_until,omitempty"`
+	// The pool has an inventory. It is then never blocked, so missing_slots is 0.
+	Named bool `protobuf:"varint,12,opt,name=named,proto3" json:"named,omitempty"`
+	// The numbers below the size that the inventory lacks. They are not in service.
+	Vacant []*SlotRange `protobuf:"bytes,13,rep,name=vacant,proto3" json:"vacant,omitempty"`
+	// In ascending order. Only ListPools returns it.
+	Inventory     []*SlotRange `protobuf:"bytes,14,rep,name=inventory,proto3" json:"inventory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PoolInfo) Reset() {
 	*x = PoolInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5057,7 +5243,7 @@ func (x *PoolInfo) String() string {
 func (*PoolInfo) ProtoMessage() {}
 
 func (x *PoolInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5070,7 +5256,7 @@ func (x *PoolInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolInfo.ProtoReflect.Descriptor instead.
 func (*PoolInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PoolInfo) GetPool() string {
@@ -5150,6 +5336,27 @@ func (x *PoolInfo) GetDelayedUntil() uint64 {
 	return 0
 }
 
+func (x *PoolInfo) GetNamed() bool {
+	if x != nil {
+		return x.Named
+	}
+	return false
+}
+
+func (x *PoolInfo) GetVacant() []*SlotRange {
+	if x != nil {
+		return x.Vacant
+	}
+	return nil
+}
+
+func (x *PoolInfo) GetInventory() []*SlotRange {
+	if x != nil {
+		return x.Inventory
+	}
+	return nil
+}
+
 type DisabledSlot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Slot  uint64                 `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"`
@@ -5165,7 +5372,7 @@ type DisabledSlot struct {
 
 func (x *DisabledSlot) Reset() {
 	*x = DisabledSlot{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5177,7 +5384,7 @@ func (x *DisabledSlot) String() string {
 func (*DisabledSlot) ProtoMessage() {}
 
 func (x *DisabledSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5190,7 +5397,7 @@ func (x *DisabledSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisabledSlot.ProtoReflect.Descriptor instead.
 func (*DisabledSlot) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DisabledSlot) GetSlot() uint64 {
@@ -5239,7 +5446,7 @@ type ListMembers struct {
 
 func (x *ListMembers) Reset() {
 	*x = ListMembers{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5251,7 +5458,7 @@ func (x *ListMembers) String() string {
 func (*ListMembers) ProtoMessage() {}
 
 func (x *ListMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5264,7 +5471,7 @@ func (x *ListMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembers.ProtoReflect.Descriptor instead.
 func (*ListMembers) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
 }
 
 // GetRights reads the permissions, or checks one permission if `verb` is set.
@@ -5285,7 +5492,7 @@ type GetRights struct {
 
 func (x *GetRights) Reset() {
 	*x = GetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5297,7 +5504,7 @@ func (x *GetRights) String() string {
 func (*GetRights) ProtoMessage() {}
 
 func (x *GetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5310,7 +5517,7 @@ func (x *GetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRights.ProtoReflect.Descriptor instead.
 func (*GetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetRights) GetWho() string {
@@ -5380,7 +5587,7 @@ type ReadAnswer struct {
 
 func (x *ReadAnswer) Reset() {
 	*x = ReadAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5392,7 +5599,7 @@ func (x *ReadAnswer) String() string {
 func (*ReadAnswer) ProtoMessage() {}
 
 func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5405,7 +5612,7 @@ func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAnswer.ProtoReflect.Descriptor instead.
 func (*ReadAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReadAnswer) GetId() uint64 {
@@ -5603,7 +5810,7 @@ type LockInfo struct {
 	// In the order in which they were granted.
 	Holders []*Holder `protobuf:"bytes,2,rep,name=holders,proto3" json:"holders,omitempty"`
 	// In the order in which they will be granted. The exception is a waiter with `replaces` set,
-	// which is served first wherever it is listed.
+	// which is served first wherever it is listed. In a named pool, this is the order of their claims.
 	Waiters []*Waiter `protobuf:"bytes,3,rep,name=waiters,proto3" json:"waiters,omitempty"`
 	// The stamp at which the lock-delay ends. 0 if there is none.
 	DelayedUntil uint64 `protobuf:"varint,4,opt,name=delayed_until,json=delayedUntil,proto3" json:"delayed_until,omitempty"`
@@ -5627,7 +5834,7 @@ type LockInfo struct {
 
 func (x *LockInfo) Reset() {
 	*x = LockInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5639,7 +5846,7 @@ func (x *LockInfo) String() string {
 func (*LockInfo) ProtoMessage() {}
 
 func (x *LockInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5652,7 +5859,7 @@ func (x *LockInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockInfo.ProtoReflect.Descriptor instead.
 func (*LockInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LockInfo) GetLock() string {
@@ -5769,7 +5976,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5781,7 +5988,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5794,7 +6001,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -5928,14 +6135,18 @@ type Waiter struct {
 	// For an upgrade: the token of the waiter's shared hold. An upgrade is served first.
 	Replaces uint64 `protobuf:"varint,11,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// In a pool: the waiter can get only slots below this number. 0 means any.
-	SlotsBelow    uint64 `protobuf:"varint,12,opt,name=slots_below,json=slotsBelow,proto3" json:"slots_below,omitempty"`
+	SlotsBelow uint64 `protobuf:"varint,12,opt,name=slots_below,json=slotsBelow,proto3" json:"slots_below,omitempty"`
+	Selector   string `protobuf:"bytes,13,opt,name=selector,proto3" json:"selector,omitempty"`
+	// For a shared waiter of a named pool: the slots in service that it matches. Slot n is bit n % 8 of
+	// byte n / 8. It claims them if they are at least `weight`.
+	Matches       []byte `protobuf:"bytes,14,opt,name=matches,proto3" json:"matches,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5947,7 +6158,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5960,7 +6171,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -6047,6 +6258,20 @@ func (x *Waiter) GetSlotsBelow() uint64 {
 	return 0
 }
 
+func (x *Waiter) GetSelector() string {
+	if x != nil {
+		return x.Selector
+	}
+	return ""
+}
+
+func (x *Waiter) GetMatches() []byte {
+	if x != nil {
+		return x.Matches
+	}
+	return nil
+}
+
 // WaitExplanation says why an acquire has not been granted. Unless it is hidden or truncated, it has
 // at least one obstacle.
 type WaitExplanation struct {
@@ -6065,7 +6290,7 @@ type WaitExplanation struct {
 
 func (x *WaitExplanation) Reset() {
 	*x = WaitExplanation{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6077,7 +6302,7 @@ func (x *WaitExplanation) String() string {
 func (*WaitExplanation) ProtoMessage() {}
 
 func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6090,7 +6315,7 @@ func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExplanation.ProtoReflect.Descriptor instead.
 func (*WaitExplanation) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WaitExplanation) GetObstacles() []*Obstacle {
@@ -6125,7 +6350,8 @@ func (x *WaitExplanation) GetPlace() uint64 {
 type Obstacle struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
-	// The lock's next waiter, if that is another one. Nobody passes it.
+	// The lock's next waiter, if that is another one. Nobody passes it. In a named pool, it is the oldest
+	// earlier waiter that claims a slot which this one needs.
 	Behind *Waiter `protobuf:"bytes,2,opt,name=behind,proto3" json:"behind,omitempty"`
 	// The three oldest holds that are in the way of this waiter or the next one, without values and
 	// slots. They may be revoked or kept. In a semaphore, the end of some of them may be enough.
@@ -6147,7 +6373,7 @@ type Obstacle struct {
 
 func (x *Obstacle) Reset() {
 	*x = Obstacle{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6159,7 +6385,7 @@ func (x *Obstacle) String() string {
 func (*Obstacle) ProtoMessage() {}
 
 func (x *Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6172,7 +6398,7 @@ func (x *Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Obstacle.ProtoReflect.Descriptor instead.
 func (*Obstacle) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Obstacle) GetLock() string {
@@ -6249,7 +6475,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6261,7 +6487,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6274,7 +6500,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SessionInfo) GetSession() uint64 {
@@ -6363,7 +6589,7 @@ type FileInfo struct {
 
 func (x *FileInfo) Reset() {
 	*x = FileInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6375,7 +6601,7 @@ func (x *FileInfo) String() string {
 func (*FileInfo) ProtoMessage() {}
 
 func (x *FileInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6388,7 +6614,7 @@ func (x *FileInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileInfo.ProtoReflect.Descriptor instead.
 func (*FileInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FileInfo) GetFile() string {
@@ -6480,7 +6706,7 @@ type MemberInfo struct {
 
 func (x *MemberInfo) Reset() {
 	*x = MemberInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6492,7 +6718,7 @@ func (x *MemberInfo) String() string {
 func (*MemberInfo) ProtoMessage() {}
 
 func (x *MemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6505,7 +6731,7 @@ func (x *MemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberInfo.ProtoReflect.Descriptor instead.
 func (*MemberInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MemberInfo) GetMember() *Member {
@@ -6667,7 +6893,7 @@ type DownloadProgress struct {
 
 func (x *DownloadProgress) Reset() {
 	*x = DownloadProgress{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6679,7 +6905,7 @@ func (x *DownloadProgress) String() string {
 func (*DownloadProgress) ProtoMessage() {}
 
 func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6692,7 +6918,7 @@ func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadProgress.ProtoReflect.Descriptor instead.
 func (*DownloadProgress) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DownloadProgress) GetReceivedBytes() uint64 {
@@ -6731,7 +6957,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6743,7 +6969,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6756,7 +6982,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Status) GetClusterId() []byte {
@@ -6861,7 +7087,7 @@ type ClientFrame struct {
 
 func (x *ClientFrame) Reset() {
 	*x = ClientFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6873,7 +7099,7 @@ func (x *ClientFrame) String() string {
 func (*ClientFrame) ProtoMessage() {}
 
 func (x *ClientFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6886,7 +7112,7 @@ func (x *ClientFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientFrame.ProtoReflect.Descriptor instead.
 func (*ClientFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ClientFrame) GetRequests() []*Request {
@@ -6917,7 +7143,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6929,7 +7155,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6942,7 +7168,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ServerFrame) GetHello() *Hello {
@@ -7011,7 +7237,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7023,7 +7249,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7036,7 +7262,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Hello) GetClusterId() []byte {
@@ -7131,7 +7357,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7143,7 +7369,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7156,7 +7382,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
 }
 
 // BackupPart is the next chunk of a backup file. Package replica/backup defines the format.
@@ -7169,7 +7395,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7181,7 +7407,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7194,7 +7420,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -7222,7 +7448,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7234,7 +7460,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7247,7 +7473,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -7312,7 +7538,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7324,7 +7550,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7337,7 +7563,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -7366,7 +7592,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7378,7 +7604,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7391,7 +7617,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -7417,7 +7643,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7429,7 +7655,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7442,7 +7668,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -7466,7 +7692,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7478,7 +7704,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7491,7 +7717,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -7518,7 +7744,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7530,7 +7756,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7543,7 +7769,7 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
@@ -7563,7 +7789,7 @@ type Close_Hold struct {
 
 func (x *Close_Hold) Reset() {
 	*x = Close_Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7575,7 +7801,7 @@ func (x *Close_Hold) String() string {
 func (*Close_Hold) ProtoMessage() {}
 
 func (x *Close_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7605,6 +7831,70 @@ func (x *Close_Hold) GetEnding() *Ending {
 	return nil
 }
 
+// Slot is an entry of an inventory. Its texts have at most 1 KiB, and those of a pool 256 KiB.
+type ChangePool_Slot struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Up to 128 bytes, and not only digits. Names and values have no commas or control characters.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Up to 32, as in "os=android,serial=0123". Keys match [a-z][a-z0-9_]*, but are not name, number or dirty.
+	Attributes string `protobuf:"bytes,2,opt,name=attributes,proto3" json:"attributes,omitempty"`
+	// If it is absent, a new name gets the next number that the pool has never used, or else a vacant one.
+	Number        *uint64 `protobuf:"varint,3,opt,name=number,proto3,oneof" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangePool_Slot) Reset() {
+	*x = ChangePool_Slot{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangePool_Slot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangePool_Slot) ProtoMessage() {}
+
+func (x *ChangePool_Slot) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangePool_Slot.ProtoReflect.Descriptor instead.
+func (*ChangePool_Slot) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17, 0}
+}
+
+func (x *ChangePool_Slot) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ChangePool_Slot) GetAttributes() string {
+	if x != nil {
+		return x.Attributes
+	}
+	return ""
+}
+
+func (x *ChangePool_Slot) GetNumber() uint64 {
+	if x != nil && x.Number != nil {
+		return *x.Number
+	}
+	return 0
+}
+
 type Browse_Ranking struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
@@ -7618,7 +7908,7 @@ type Browse_Ranking struct {
 
 func (x *Browse_Ranking) Reset() {
 	*x = Browse_Ranking{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7630,7 +7920,7 @@ func (x *Browse_Ranking) String() string {
 func (*Browse_Ranking) ProtoMessage() {}
 
 func (x *Browse_Ranking) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7643,7 +7933,7 @@ func (x *Browse_Ranking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse_Ranking.ProtoReflect.Descriptor instead.
 func (*Browse_Ranking) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44, 0}
 }
 
 func (x *Browse_Ranking) GetPrefix() string {
@@ -7715,20 +8005,23 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x05holds\x18\x02 \x03(\v2\x12.dlm.v1.Close.HoldR\x05holds\x1aD\n" +
 	"\x04Hold\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12&\n" +
-	"\x06ending\x18\x02 \x01(\v2\x0e.dlm.v1.EndingR\x06ending\"\xd8\x01\n" +
+	"\x06ending\x18\x02 \x01(\v2\x0e.dlm.v1.EndingR\x06ending\"\x9a\x02\n" +
 	"\x06Ending\x12'\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x13.dlm.v1.Ending.KindR\x04kind\x12\x1d\n" +
 	"\n" +
 	"keep_nanos\x18\x02 \x01(\x04R\tkeepNanos\x12$\n" +
 	"\vexit_status\x18\x03 \x01(\rH\x00R\n" +
-	"exitStatus\x88\x01\x01\"P\n" +
+	"exitStatus\x88\x01\x01\x12\x14\n" +
+	"\x05clean\x18\x04 \x01(\bR\x05clean\x12\x18\n" +
+	"\adisable\x18\x05 \x01(\bR\adisable\x12\x10\n" +
+	"\x03why\x18\x06 \x01(\tR\x03why\"P\n" +
 	"\x04Kind\x12\x11\n" +
 	"\rKIND_FINISHED\x10\x00\x12\x0e\n" +
 	"\n" +
 	"KIND_LEASE\x10\x01\x12\x13\n" +
 	"\x0fKIND_HOLD_LIMIT\x10\x02\x12\x10\n" +
 	"\fKIND_ABORTED\x10\x03B\x0e\n" +
-	"\f_exit_status\"\xdb\x03\n" +
+	"\f_exit_status\"\xf7\x03\n" +
 	"\aAcquire\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12 \n" +
 	"\x04mode\x18\x02 \x01(\x0e2\f.dlm.v1.ModeR\x04mode\x12\"\n" +
@@ -7747,7 +8040,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\n" +
 	"behind_own\x18\r \x01(\bR\tbehindOwn\x12$\n" +
 	"\x0emin_hold_nanos\x18\x0e \x01(\x04R\fminHoldNanos\x12\x12\n" +
-	"\x04pool\x18\x0f \x01(\bR\x04poolB\r\n" +
+	"\x04pool\x18\x0f \x01(\bR\x04pool\x12\x1a\n" +
+	"\bselector\x18\x10 \x01(\tR\bselectorB\r\n" +
 	"\v_wait_nanos\"M\n" +
 	"\aAbandon\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x1a\n" +
@@ -7790,20 +8084,36 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06Delete\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x04R\x05token\"\xec\x01\n" +
+	"\x05token\x18\x03 \x01(\x04R\x05token\"\x8f\x04\n" +
 	"\n" +
 	"ChangePool\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12+\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x17.dlm.v1.ChangePool.KindR\x04kind\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x12\n" +
 	"\x04slot\x18\x04 \x01(\x04R\x04slot\x12\x10\n" +
-	"\x03why\x18\x05 \x01(\tR\x03why\"c\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x12\x14\n" +
+	"\x05slots\x18\x06 \x03(\x04R\x05slots\x12\x14\n" +
+	"\x05names\x18\a \x03(\tR\x05names\x125\n" +
+	"\tinventory\x18\b \x03(\v2\x17.dlm.v1.ChangePool.SlotR\tinventory\x12\x14\n" +
+	"\x05prune\x18\t \x01(\bR\x05prune\x12\x1b\n" +
+	"\tname_held\x18\n" +
+	" \x01(\bR\bnameHeld\x12\x17\n" +
+	"\adry_run\x18\v \x01(\bR\x06dryRun\x1ab\n" +
+	"\x04Slot\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
+	"\n" +
+	"attributes\x18\x02 \x01(\tR\n" +
+	"attributes\x12\x1b\n" +
+	"\x06number\x18\x03 \x01(\x04H\x00R\x06number\x88\x01\x01B\t\n" +
+	"\a_number\"s\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_SET_SIZE\x10\x01\x12\x10\n" +
 	"\fKIND_DISABLE\x10\x02\x12\x0f\n" +
 	"\vKIND_ENABLE\x10\x03\x12\x0f\n" +
-	"\vKIND_REMOVE\x10\x04\"3\n" +
+	"\vKIND_REMOVE\x10\x04\x12\x0e\n" +
+	"\n" +
+	"KIND_APPLY\x10\x05\"3\n" +
 	"\tSetLimits\x12&\n" +
 	"\x06limits\x18\x01 \x01(\v2\x0e.dlm.v1.LimitsR\x06limits\"3\n" +
 	"\tSetRights\x12&\n" +
@@ -7887,10 +8197,17 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"more_holds\x18\x14 \x01(\bR\tmoreHolds\x12\x1f\n" +
 	"\vmore_losses\x18\x15 \x01(\bR\n" +
 	"moreLosses\x12'\n" +
-	"\x05slots\x18\x16 \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\"7\n" +
+	"\x05slots\x18\x16 \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\"`\n" +
 	"\tSlotRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xf5\x01\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\x12'\n" +
+	"\x05named\x18\x03 \x01(\v2\x11.dlm.v1.NamedSlotR\x05named\"U\n" +
+	"\tNamedSlot\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
+	"\n" +
+	"attributes\x18\x02 \x01(\tR\n" +
+	"attributes\x12\x14\n" +
+	"\x05dirty\x18\x03 \x01(\bR\x05dirty\"\xf5\x01\n" +
 	"\x04Hold\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12 \n" +
 	"\x04mode\x18\x02 \x01(\x0e2\f.dlm.v1.ModeR\x04mode\x12\x14\n" +
@@ -8067,7 +8384,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x04R\x05limit\x12\x12\n" +
-	"\x04pool\x18\x04 \x01(\tR\x04pool\"\xde\x02\n" +
+	"\x04pool\x18\x04 \x01(\tR\x04pool\"\xd0\x03\n" +
 	"\bPoolInfo\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x1d\n" +
@@ -8081,7 +8398,10 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\bdisabled\x18\t \x03(\v2\x14.dlm.v1.DisabledSlotR\bdisabled\x12#\n" +
 	"\rmissing_slots\x18\n" +
 	" \x01(\x04R\fmissingSlots\x12#\n" +
-	"\rdelayed_until\x18\v \x01(\x04R\fdelayedUntil\"\x87\x01\n" +
+	"\rdelayed_until\x18\v \x01(\x04R\fdelayedUntil\x12\x14\n" +
+	"\x05named\x18\f \x01(\bR\x05named\x12)\n" +
+	"\x06vacant\x18\r \x03(\v2\x11.dlm.v1.SlotRangeR\x06vacant\x12/\n" +
+	"\tinventory\x18\x0e \x03(\v2\x11.dlm.v1.SlotRangeR\tinventory\"\x87\x01\n" +
 	"\fDisabledSlot\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\x04R\x04slot\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x19\n" +
@@ -8157,7 +8477,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"exitStatus\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"failed_try\x18\x10 \x01(\x04R\tfailedTryB\x0e\n" +
-	"\f_exit_status\"\xca\x02\n" +
+	"\f_exit_status\"\x80\x03\n" +
 	"\x06Waiter\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12 \n" +
@@ -8172,7 +8492,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	" \x01(\x04R\btogether\x12\x1a\n" +
 	"\breplaces\x18\v \x01(\x04R\breplaces\x12\x1f\n" +
 	"\vslots_below\x18\f \x01(\x04R\n" +
-	"slotsBelow\"\x8d\x01\n" +
+	"slotsBelow\x12\x1a\n" +
+	"\bselector\x18\r \x01(\tR\bselector\x12\x18\n" +
+	"\amatches\x18\x0e \x01(\fR\amatches\"\x8d\x01\n" +
 	"\x0fWaitExplanation\x12.\n" +
 	"\tobstacles\x18\x01 \x03(\v2\x10.dlm.v1.ObstacleR\tobstacles\x12\x16\n" +
 	"\x06hidden\x18\x02 \x01(\bR\x06hidden\x12\x1c\n" +
@@ -8353,7 +8675,7 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
@@ -8389,53 +8711,55 @@ var file_dlm_v1_dlm_proto_goTypes = []any{
 	(*Member)(nil),               // 31: dlm.v1.Member
 	(*Answer)(nil),               // 32: dlm.v1.Answer
 	(*SlotRange)(nil),            // 33: dlm.v1.SlotRange
-	(*Hold)(nil),                 // 34: dlm.v1.Hold
-	(*Loss)(nil),                 // 35: dlm.v1.Loss
-	(*Notice)(nil),               // 36: dlm.v1.Notice
-	(*Read)(nil),                 // 37: dlm.v1.Read
-	(*GetLock)(nil),              // 38: dlm.v1.GetLock
-	(*ListLocks)(nil),            // 39: dlm.v1.ListLocks
-	(*WatchLocks)(nil),           // 40: dlm.v1.WatchLocks
-	(*ListSessions)(nil),         // 41: dlm.v1.ListSessions
-	(*CheckToken)(nil),           // 42: dlm.v1.CheckToken
-	(*ListFiles)(nil),            // 43: dlm.v1.ListFiles
-	(*ReadFile)(nil),             // 44: dlm.v1.ReadFile
-	(*GetStatus)(nil),            // 45: dlm.v1.GetStatus
-	(*ListHolds)(nil),            // 46: dlm.v1.ListHolds
-	(*ListHistory)(nil),          // 47: dlm.v1.ListHistory
-	(*EndedHold)(nil),            // 48: dlm.v1.EndedHold
-	(*Browse)(nil),               // 49: dlm.v1.Browse
-	(*BrowseAnswer)(nil),         // 50: dlm.v1.BrowseAnswer
-	(*SessionLock)(nil),          // 51: dlm.v1.SessionLock
-	(*ListPools)(nil),            // 52: dlm.v1.ListPools
-	(*PoolInfo)(nil),             // 53: dlm.v1.PoolInfo
-	(*DisabledSlot)(nil),         // 54: dlm.v1.DisabledSlot
-	(*ListMembers)(nil),          // 55: dlm.v1.ListMembers
-	(*GetRights)(nil),            // 56: dlm.v1.GetRights
-	(*ReadAnswer)(nil),           // 57: dlm.v1.ReadAnswer
-	(*LockInfo)(nil),             // 58: dlm.v1.LockInfo
-	(*Holder)(nil),               // 59: dlm.v1.Holder
-	(*Waiter)(nil),               // 60: dlm.v1.Waiter
-	(*WaitExplanation)(nil),      // 61: dlm.v1.WaitExplanation
-	(*Obstacle)(nil),             // 62: dlm.v1.Obstacle
-	(*SessionInfo)(nil),          // 63: dlm.v1.SessionInfo
-	(*FileInfo)(nil),             // 64: dlm.v1.FileInfo
-	(*MemberInfo)(nil),           // 65: dlm.v1.MemberInfo
-	(*DownloadProgress)(nil),     // 66: dlm.v1.DownloadProgress
-	(*Status)(nil),               // 67: dlm.v1.Status
-	(*ClientFrame)(nil),          // 68: dlm.v1.ClientFrame
-	(*ServerFrame)(nil),          // 69: dlm.v1.ServerFrame
-	(*Hello)(nil),                // 70: dlm.v1.Hello
-	(*BackupRequest)(nil),        // 71: dlm.v1.BackupRequest
-	(*BackupPart)(nil),           // 72: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 73: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 74: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 75: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 76: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 77: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 78: dlm.v1.FoundAnswer
-	(*Close_Hold)(nil),           // 79: dlm.v1.Close.Hold
-	(*Browse_Ranking)(nil),       // 80: dlm.v1.Browse.Ranking
+	(*NamedSlot)(nil),            // 34: dlm.v1.NamedSlot
+	(*Hold)(nil),                 // 35: dlm.v1.Hold
+	(*Loss)(nil),                 // 36: dlm.v1.Loss
+	(*Notice)(nil),               // 37: dlm.v1.Notice
+	(*Read)(nil),                 // 38: dlm.v1.Read
+	(*GetLock)(nil),              // 39: dlm.v1.GetLock
+	(*ListLocks)(nil),            // 40: dlm.v1.ListLocks
+	(*WatchLocks)(nil),           // 41: dlm.v1.WatchLocks
+	(*ListSessions)(nil),         // 42: dlm.v1.ListSessions
+	(*CheckToken)(nil),           // 43: dlm.v1.CheckToken
+	(*ListFiles)(nil),            // 44: dlm.v1.ListFiles
+	(*ReadFile)(nil),             // 45: dlm.v1.ReadFile
+	(*GetStatus)(nil),            // 46: dlm.v1.GetStatus
+	(*ListHolds)(nil),            // 47: dlm.v1.ListHolds
+	(*ListHistory)(nil),          // 48: dlm.v1.ListHistory
+	(*EndedHold)(nil),            // 49: dlm.v1.EndedHold
+	(*Browse)(nil),               // 50: dlm.v1.Browse
+	(*BrowseAnswer)(nil),         // 51: dlm.v1.BrowseAnswer
+	(*SessionLock)(nil),          // 52: dlm.v1.SessionLock
+	(*ListPools)(nil),            // 53: dlm.v1.ListPools
+	(*PoolInfo)(nil),             // 54: dlm.v1.PoolInfo
+	(*DisabledSlot)(nil),         // 55: dlm.v1.DisabledSlot
+	(*ListMembers)(nil),          // 56: dlm.v1.ListMembers
+	(*GetRights)(nil),            // 57: dlm.v1.GetRights
+	(*ReadAnswer)(nil),           // 58: dlm.v1.ReadAnswer
+	(*LockInfo)(nil),             // 59: dlm.v1.LockInfo
+	(*Holder)(nil),               // 60: dlm.v1.Holder
+	(*Waiter)(nil),               // 61: dlm.v1.Waiter
+	(*WaitExplanation)(nil),      // 62: dlm.v1.WaitExplanation
+	(*Obstacle)(nil),             // 63: dlm.v1.Obstacle
+	(*SessionInfo)(nil),          // 64: dlm.v1.SessionInfo
+	(*FileInfo)(nil),             // 65: dlm.v1.FileInfo
+	(*MemberInfo)(nil),           // 66: dlm.v1.MemberInfo
+	(*DownloadProgress)(nil),     // 67: dlm.v1.DownloadProgress
+	(*Status)(nil),               // 68: dlm.v1.Status
+	(*ClientFrame)(nil),          // 69: dlm.v1.ClientFrame
+	(*ServerFrame)(nil),          // 70: dlm.v1.ServerFrame
+	(*Hello)(nil),                // 71: dlm.v1.Hello
+	(*BackupRequest)(nil),        // 72: dlm.v1.BackupRequest
+	(*BackupPart)(nil),           // 73: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 74: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 75: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 76: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 77: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 78: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 79: dlm.v1.FoundAnswer
+	(*Close_Hold)(nil),           // 80: dlm.v1.Close.Hold
+	(*ChangePool_Slot)(nil),      // 81: dlm.v1.ChangePool.Slot
+	(*Browse_Ranking)(nil),       // 82: dlm.v1.Browse.Ranking
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	7,   // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
@@ -8457,102 +8781,106 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	17,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
 	23,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
 	11,  // 18: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
-	79,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
+	80,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
 	2,   // 20: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
 	0,   // 21: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
 	11,  // 22: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
 	3,   // 23: dlm.v1.ChangePool.kind:type_name -> dlm.v1.ChangePool.Kind
-	27,  // 24: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
-	26,  // 25: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
-	6,   // 26: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
-	29,  // 27: dlm.v1.Batch.members:type_name -> dlm.v1.Members
-	31,  // 28: dlm.v1.Members.members:type_name -> dlm.v1.Member
-	30,  // 29: dlm.v1.Members.former:type_name -> dlm.v1.Former
-	31,  // 30: dlm.v1.Former.members:type_name -> dlm.v1.Member
-	1,   // 31: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
-	1,   // 32: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
-	34,  // 33: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
-	35,  // 34: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
-	33,  // 35: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
-	0,   // 36: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
-	33,  // 37: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
-	1,   // 38: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
-	4,   // 39: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
-	1,   // 40: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
-	38,  // 41: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
-	39,  // 42: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
-	41,  // 43: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
-	42,  // 44: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
-	43,  // 45: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
-	44,  // 46: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
-	45,  // 47: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
-	46,  // 48: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
-	55,  // 49: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
-	40,  // 50: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
-	56,  // 51: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
-	47,  // 52: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
-	52,  // 53: dlm.v1.Read.list_pools:type_name -> dlm.v1.ListPools
-	49,  // 54: dlm.v1.Read.browse:type_name -> dlm.v1.Browse
-	59,  // 55: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
-	60,  // 56: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
-	34,  // 57: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
-	0,   // 58: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
-	5,   // 59: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
-	33,  // 60: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
-	39,  // 61: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
-	41,  // 62: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
-	47,  // 63: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
-	80,  // 64: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
-	51,  // 65: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
-	58,  // 66: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
-	51,  // 67: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
-	53,  // 68: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
-	58,  // 69: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
-	59,  // 70: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
-	60,  // 71: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
-	61,  // 72: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
-	33,  // 73: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
-	54,  // 74: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
-	1,   // 75: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	58,  // 76: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	58,  // 77: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	63,  // 78: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	64,  // 79: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	67,  // 80: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	34,  // 81: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	65,  // 82: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	26,  // 83: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	35,  // 84: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	48,  // 85: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	53,  // 86: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
-	50,  // 87: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
-	59,  // 88: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	60,  // 89: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	53,  // 90: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
-	61,  // 91: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
-	0,   // 92: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	33,  // 93: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,   // 94: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	62,  // 95: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
-	60,  // 96: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
-	59,  // 97: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
-	31,  // 98: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	66,  // 99: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
-	27,  // 100: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	6,   // 101: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	37,  // 102: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	70,  // 103: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	32,  // 104: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	57,  // 105: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	36,  // 106: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	74,  // 107: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	75,  // 108: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	11,  // 109: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	110, // [110:110] is the sub-list for method output_type
-	110, // [110:110] is the sub-list for method input_type
-	110, // [110:110] is the sub-list for extension type_name
-	110, // [110:110] is the sub-list for extension extendee
-	0,   // [0:110] is the sub-list for field type_name
+	81,  // 24: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
+	27,  // 25: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
+	26,  // 26: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
+	6,   // 27: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
+	29,  // 28: dlm.v1.Batch.members:type_name -> dlm.v1.Members
+	31,  // 29: dlm.v1.Members.members:type_name -> dlm.v1.Member
+	30,  // 30: dlm.v1.Members.former:type_name -> dlm.v1.Former
+	31,  // 31: dlm.v1.Former.members:type_name -> dlm.v1.Member
+	1,   // 32: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
+	1,   // 33: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
+	35,  // 34: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
+	36,  // 35: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
+	33,  // 36: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
+	34,  // 37: dlm.v1.SlotRange.named:type_name -> dlm.v1.NamedSlot
+	0,   // 38: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
+	33,  // 39: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
+	1,   // 40: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
+	4,   // 41: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
+	1,   // 42: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
+	39,  // 43: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
+	40,  // 44: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
+	42,  // 45: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
+	43,  // 46: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
+	44,  // 47: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
+	45,  // 48: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
+	46,  // 49: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
+	47,  // 50: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
+	56,  // 51: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
+	41,  // 52: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
+	57,  // 53: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
+	48,  // 54: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
+	53,  // 55: dlm.v1.Read.list_pools:type_name -> dlm.v1.ListPools
+	50,  // 56: dlm.v1.Read.browse:type_name -> dlm.v1.Browse
+	60,  // 57: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
+	61,  // 58: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
+	35,  // 59: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
+	0,   // 60: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
+	5,   // 61: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
+	33,  // 62: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
+	40,  // 63: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
+	42,  // 64: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
+	48,  // 65: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
+	82,  // 66: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
+	52,  // 67: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
+	59,  // 68: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
+	52,  // 69: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
+	54,  // 70: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
+	59,  // 71: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
+	60,  // 72: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
+	61,  // 73: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
+	62,  // 74: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
+	33,  // 75: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
+	55,  // 76: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
+	33,  // 77: dlm.v1.PoolInfo.vacant:type_name -> dlm.v1.SlotRange
+	33,  // 78: dlm.v1.PoolInfo.inventory:type_name -> dlm.v1.SlotRange
+	1,   // 79: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	59,  // 80: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	59,  // 81: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	64,  // 82: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	65,  // 83: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	68,  // 84: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	35,  // 85: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	66,  // 86: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	26,  // 87: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	36,  // 88: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	49,  // 89: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	54,  // 90: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
+	51,  // 91: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
+	60,  // 92: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	61,  // 93: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	54,  // 94: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
+	62,  // 95: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
+	0,   // 96: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	33,  // 97: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,   // 98: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	63,  // 99: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
+	61,  // 100: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
+	60,  // 101: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
+	31,  // 102: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	67,  // 103: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
+	27,  // 104: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	6,   // 105: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	38,  // 106: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	71,  // 107: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	32,  // 108: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	58,  // 109: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	37,  // 110: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	75,  // 111: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	76,  // 112: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	11,  // 113: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	114, // [114:114] is the sub-list for method output_type
+	114, // [114:114] is the sub-list for method input_type
+	114, // [114:114] is the sub-list for extension type_name
+	114, // [114:114] is the sub-list for extension extendee
+	0,   // [0:114] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
@@ -8582,7 +8910,7 @@ func file_dlm_v1_dlm_proto_init() {
 	}
 	file_dlm_v1_dlm_proto_msgTypes[5].OneofWrappers = []any{}
 	file_dlm_v1_dlm_proto_msgTypes[6].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[31].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[32].OneofWrappers = []any{
 		(*Read_GetLock)(nil),
 		(*Read_ListLocks)(nil),
 		(*Read_ListSessions)(nil),
@@ -8598,27 +8926,28 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Read_ListPools)(nil),
 		(*Read_Browse)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[42].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[43].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[43].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[44].OneofWrappers = []any{
 		(*Browse_Locks)(nil),
 		(*Browse_Sessions)(nil),
 		(*Browse_History)(nil),
 		(*Browse_Session)(nil),
 		(*Browse_Overview)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[53].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[59].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[67].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[54].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[60].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[68].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
+	file_dlm_v1_dlm_proto_msgTypes[75].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   75,
+			NumMessages:   77,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -15,6 +15,9 @@ func (x *Ending) HasExitStatus() bool { return x != nil && x.ExitStatus != nil }
 // NeededVersion returns the first Batch.version that has all of the request's fields. A server of an
 // earlier version would stop at the log entry.
 func (x *Request) NeededVersion() uint64 {
+	if x.needsNamedSlots() {
+		return NamedSlotsVersion
+	}
 	switch op := x.GetOp().(type) {
 	case *Request_ChangePool:
 		return 7

@@ -16,6 +16,9 @@ func (x *Request) Footprint() int {
 		NumberFootprint*len(x.GetAwaited()) +
 		StringFootprint*len(x.GetAcquire().GetAlso()) +
 		StringFootprint*len(x.GetAbandon().GetAlso()) +
+		NumberFootprint*len(x.GetChangePool().GetSlots()) +
+		StringFootprint*len(x.GetChangePool().GetNames()) +
+		MessageFootprint*len(x.GetChangePool().GetInventory()) +
 		MessageFootprint*len(x.GetClose().GetHolds())
 }
 
@@ -25,7 +28,7 @@ const numbersBytes = 32
 // contentBytes is about SizeVT, which would take 3% of a server's time for the most frequent requests.
 func (x *Request) contentBytes() int {
 	if a := x.GetAcquire(); a != nil && len(a.Also) == 0 {
-		return numbersBytes + len(x.unknownFields) + len(a.unknownFields) + len(a.Lock) + len(a.Value)
+		return numbersBytes + len(x.unknownFields) + len(a.unknownFields) + len(a.Lock) + len(a.Value) + len(a.Selector)
 	}
 	if r := x.GetRelease(); r != nil && r.Ending == nil {
 		return numbersBytes + len(x.unknownFields) + len(r.unknownFields) + len(r.Lock)

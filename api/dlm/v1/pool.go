@@ -6,7 +6,7 @@ const (
 	MaxPools = 1000
 	// MaxPoolSlots is the size of one pool.
 	MaxPoolSlots = 1000
-	// MaxDisabledSlots counts those of all pools together.
+	// MaxDisabledSlots counts those of all pools together, except named ones.
 	MaxDisabledSlots = 10_000
 	// MaxSlotTextBytes is the length of the explanation, and of the label, that a disabled slot keeps.
 	MaxSlotTextBytes = 256

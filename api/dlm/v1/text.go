@@ -1,6 +1,7 @@
 package dlmv1
 
 import (
+	"cmp"
 	"fmt"
 	"unicode/utf8"
 )
@@ -14,7 +15,7 @@ func BadText(r *Request) string {
 	case *Request_Open:
 		return FirstBad("label", o.Open.GetLabel())
 	case *Request_Acquire:
-		if bad := FirstBad("lock", o.Acquire.GetLock()); bad != "" {
+		if bad := FirstBad("lock", o.Acquire.GetLock(), "selector", o.Acquire.GetSelector()); bad != "" {
 			return bad
 		}
 		for _, name := range o.Acquire.GetAlso() {
@@ -32,7 +33,9 @@ func BadText(r *Request) string {
 			}
 		}
 	case *Request_Release:
-		return FirstBad("lock", o.Release.GetLock())
+		return FirstBad("lock", o.Release.GetLock(), "why", o.Release.GetEnding().GetWhy())
+	case *Request_Close:
+		return badCloseText(o.Close)
 	case *Request_SetValue:
 		return FirstBad("lock", o.SetValue.GetLock())
 	case *Request_ReportExit:
@@ -48,7 +51,7 @@ func BadText(r *Request) string {
 	case *Request_Delete:
 		return FirstBad("file", o.Delete.GetFile(), "lock", o.Delete.GetLock())
 	case *Request_ChangePool:
-		return FirstBad("pool", o.ChangePool.GetPool(), "why", o.ChangePool.GetWhy())
+		return badPoolText(o.ChangePool)
 	case *Request_SetRights:
 		return FirstBad("rights", o.SetRights.GetRights().GetText())
 	}
@@ -60,8 +63,9 @@ func BadReadText(r *Read) string {
 	switch o := r.GetOp().(type) {
 	case *Read_GetLock:
 		h, w := o.GetLock.GetAfterHolder(), o.GetLock.GetAfterWaiter()
-		return FirstBad("lock", o.GetLock.GetLock(), "after_holder.label", h.GetLabel(), "after_holder.who", h.GetWho(),
-			"after_waiter.label", w.GetLabel(), "after_waiter.who", w.GetWho())
+		bad := FirstBad("lock", o.GetLock.GetLock(), "after_holder.label", h.GetLabel(), "after_holder.who", h.GetWho(),
+			"after_waiter.label", w.GetLabel(), "after_waiter.who", w.GetWho(), "after_waiter.selector", w.GetSelector())
+		return cmp.Or(bad, badSlotsText(h.GetSlots()))
 	case *Read_ListLocks:
 		return FirstBad("prefix", o.ListLocks.GetPrefix(), "after", o.ListLocks.GetAfter())
 	case *Read_WatchLocks:
@@ -80,11 +84,44 @@ func BadReadText(r *Read) string {
 	case *Read_ListFiles:
 		return FirstBad("prefix", o.ListFiles.GetPrefix(), "after", o.ListFiles.GetAfter())
 	case *Read_ListHolds:
-		return FirstBad("after.lock", o.ListHolds.GetAfter().GetLock())
+		after := o.ListHolds.GetAfter()
+		return cmp.Or(FirstBad("after.lock", after.GetLock()), badSlotsText(after.GetSlots()))
 	case *Read_GetRights:
 		return FirstBad("who", o.GetRights.GetWho(), "verb", o.GetRights.GetVerb(), "name", o.GetRights.GetName())
 	case *Read_ReadFile:
 		return FirstBad("file", o.ReadFile.GetFile())
+	}
+	return ""
+}
+
+func badCloseText(op *Close) string {
+	for _, h := range op.GetHolds() {
+		if bad := FirstBad("why", h.GetEnding().GetWhy()); bad != "" {
+			return bad
+		}
+	}
+	return FirstBad("why", op.GetEnding().GetWhy())
+}
+
+func badPoolText(op *ChangePool) string {
+	for _, name := range op.GetNames() {
+		if bad := FirstBad("names", name); bad != "" {
+			return bad
+		}
+	}
+	for _, s := range op.GetInventory() {
+		if bad := FirstBad("name", s.GetName(), "attributes", s.GetAttributes()); bad != "" {
+			return bad
+		}
+	}
+	return FirstBad("pool", op.GetPool(), "why", op.GetWhy())
+}
+
+func badSlotsText(slots []*SlotRange) string {
+	for _, r := range slots {
+		if bad := FirstBad("name", r.GetNamed().GetName(), "attributes", r.GetNamed().GetAttributes()); bad != "" {
+			return bad
+		}
 	}
 	return ""
 }

@@ -39,28 +39,18 @@ func badTexts(t *testing.T, m proto.Message, op protoreflect.FieldDescriptor, ba
 		}
 		return 0
 	}
-	for i := range op.Message().Fields().Len() {
-		field := op.Message().Fields().Get(i)
-		found += badText(t, m, field, bad, op)
-		if sub := field.Message(); sub != nil {
-			for j := range sub.Fields().Len() {
-				if further := sub.Fields().Get(j); further.Message() != nil && !onlyNumbers(further.Message()) {
-					t.Errorf("%s is a message further down", further.FullName())
-				}
-				found += badText(t, m, sub.Fields().Get(j), bad, op, field)
+	var descend func(path ...protoreflect.FieldDescriptor)
+	descend = func(path ...protoreflect.FieldDescriptor) {
+		fields := path[len(path)-1].Message().Fields()
+		for i := range fields.Len() {
+			found += badText(t, m, fields.Get(i), bad, path...)
+			if fields.Get(i).Message() != nil {
+				descend(append(path, fields.Get(i))...)
 			}
 		}
 	}
+	descend(op)
 	return found
-}
-
-func onlyNumbers(m protoreflect.MessageDescriptor) bool {
-	for i := range m.Fields().Len() {
-		if f := m.Fields().Get(i); f.Kind() == protoreflect.StringKind || f.Message() != nil {
-			return false
-		}
-	}
-	return true
 }
 
 // badText tries one string, which lies in the message that the path leads to.
@@ -73,7 +63,11 @@ func badText(t *testing.T, m proto.Message, text protoreflect.FieldDescriptor, b
 		r := m.ProtoReflect().New()
 		in := r
 		for _, f := range path {
-			in = in.Mutable(f).Message()
+			if f.IsList() {
+				in = in.Mutable(f).List().AppendMutable().Message()
+			} else {
+				in = in.Mutable(f).Message()
+			}
 		}
 		if text.IsList() {
 			in.Mutable(text).List().Append(protoreflect.ValueOfString(value))

@@ -26,3 +26,5 @@ func (x *SetLimits) Understood() bool     { return len(x.unknownFields) == 0 }
 func (x *SetRights) Understood() bool     { return len(x.unknownFields) == 0 }
 func (x *Rights) Understood() bool        { return len(x.unknownFields) == 0 }
 func (x *Limits) Understood() bool        { return len(x.unknownFields) == 0 }
+
+func (x *ChangePool_Slot) Understood() bool { return len(x.unknownFields) == 0 }

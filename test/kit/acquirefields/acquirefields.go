@@ -48,12 +48,20 @@ func Follow(t *testing.T, omitted map[string]string, carries func(t *testing.T, 
 	}
 }
 
+// DefinePool returns the change that an acquire with Acquire.pool needs.
+func DefinePool() *dlmv1.ChangePool {
+	slots := []*dlmv1.ChangePool_Slot{{Name: "a"}, {Name: "b", Attributes: "os=ios"}}
+	return &dlmv1.ChangePool{Pool: Lock, Kind: dlmv1.ChangePool_KIND_APPLY, Inventory: slots}
+}
+
 // validWith returns an acquire that stays valid when the named field is set.
 func validWith(name string) *dlmv1.Acquire {
 	a := &dlmv1.Acquire{Lock: Lock}
 	switch name {
 	case "several", "permits", "pool":
 		a.Mode = dlmv1.Mode_MODE_SHARED
+	case "selector":
+		a.Mode, a.Pool = dlmv1.Mode_MODE_SHARED, true
 	case "weight":
 		a.Mode, a.Permits = dlmv1.Mode_MODE_SHARED, 5
 	}
@@ -76,6 +84,9 @@ func sample(t *testing.T, field protoreflect.FieldDescriptor) protoreflect.Value
 	case protoreflect.EnumKind:
 		return protoreflect.ValueOfEnum(1)
 	case protoreflect.StringKind:
+		if field.Name() == "selector" {
+			return protoreflect.ValueOfString("name=b")
+		}
 		return protoreflect.ValueOfString("b")
 	case protoreflect.BytesKind:
 		return protoreflect.ValueOfBytes([]byte("b"))

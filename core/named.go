@@ -1,0 +1,171 @@
+package core
+
+import (
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/claims"
+	"dlm/core/internal/invariant"
+	"dlm/internal/inventory"
+)
+
+// A named pool has an inventory. This file has its state and the marks of its slots. named_apply.go
+// changes the inventory, and named_queue.go grants slots by the rule of package claims.
+//
+// Each slot of a hold is a SlotRange of its own, with the slot's description as of the grant. A held
+// slot cannot be edited, so the description stays true, and every response that lists the hold has it.
+//
+// A grant marks its slots dirty, and only the release of a valid hold can mark them clean. So any
+// other end of a hold leaves them dirty, without further code.
+
+// namedSlots is the state that a named pool adds to a pool.
+type namedSlots struct {
+	inventory *inventory.Inventory
+	clean     inventory.Set
+	queue     *claims.Queue[*waiter] // follows from the lock's waiters and the disabled slots
+	handed    inventory.Set          // during a handover: the released slots, to which no claim applies
+}
+
+// setInventory gives a pool an inventory and an empty queue.
+func (c *Core) setInventory(p *pool, v *inventory.Inventory, clean inventory.Set) {
+	p.size = uint64(v.Size())
+	p.named = &namedSlots{inventory: v, clean: clean, queue: claims.NewQueue[*waiter](v, p.enabledOf(v))}
+	if c.named == nil {
+		c.named = map[string]*namedSlots{}
+	}
+	c.named[p.name] = p.named
+}
+
+// namedOf returns nil unless the lock is a named pool.
+func (c *Core) namedOf(name string) *namedSlots {
+	if len(c.named) == 0 {
+		return nil
+	}
+	return c.named[name]
+}
+
+// enabledOf returns the slots of an inventory that the pool has not disabled.
+func (p *pool) enabledOf(v *inventory.Inventory) inventory.Set {
+	enabled := v.Present()
+	for _, d := range p.disabled {
+		enabled.Remove(int(d.Slot))
+	}
+	return enabled
+}
+
+// updateClaims must follow a change of the disabled slots.
+func (p *pool) updateClaims() {
+	if n := p.named; n != nil {
+		n.queue.SetInService(p.enabledOf(n.inventory))
+	}
+}
+
+func slotMessage(s inventory.Slot, dirty bool) *dlmv1.SlotRange {
+	named := &dlmv1.NamedSlot{Name: s.Name, Attributes: string(s.Attributes), Dirty: dirty}
+	return &dlmv1.SlotRange{First: uint64(s.Number), Count: 1, Named: named}
+}
+
+// describe lists slots with their current marks.
+func (n *namedSlots) describe(slots inventory.Set) (ranges []*dlmv1.SlotRange) {
+	for number := range slots.All() {
+		ranges = append(ranges, slotMessage(n.inventory.At(number), !n.clean.Has(uint64(number))))
+	}
+	return ranges
+}
+
+// withoutAttributes returns a hold's slots as the history stores them.
+func withoutAttributes(slots []*dlmv1.SlotRange) []*dlmv1.SlotRange {
+	if !dlmv1.HasNames(slots) {
+		return slots
+	}
+	brief := make([]*dlmv1.SlotRange, len(slots))
+	for i, r := range slots {
+		brief[i] = slotMessage(inventory.Slot{Number: int(r.First), Name: r.Named.Name}, r.Named.Dirty)
+	}
+	return brief
+}
+
+// descriptionBytes estimates what the names and attributes add to the size of slots.
+func descriptionBytes(slots []*dlmv1.SlotRange) (bytes int) {
+	const overhead = 96
+	if !dlmv1.HasNames(slots) {
+		return 0
+	}
+	for _, r := range slots {
+		bytes += overhead + len(r.Named.GetName()) + len(r.Named.GetAttributes())
+	}
+	return bytes
+}
+
+// occupies returns the slots that a hold of a named pool keeps from others.
+func (h *hold) occupies() (slots inventory.Set) {
+	if h.mode == dlmv1.Mode_MODE_EXCLUSIVE {
+		return claims.Everything()
+	}
+	for _, r := range h.slots() {
+		slots.AddRange(int(r.First), int(r.First+r.Count))
+	}
+	return slots
+}
+
+// markSlots applies what the ending of a valid hold says about its named slots. The caller then ends the
+// hold, so no waiter gets a slot before it is marked.
+func (c *Core) markSlots(h *hold, ending *dlmv1.Ending) {
+	if !ending.MarksSlots() || !dlmv1.HasNames(h.slots()) {
+		return
+	}
+	p := c.pools.find(h.lock.name)
+	if ending.Clean && !ending.IsLoss() {
+		p.named.clean = p.named.clean.Or(h.occupies())
+	}
+	if ending.Disable && c.mayAcquireAgain(h) {
+		inService := h.occupies().And(p.named.queue.InService()) // an operator's reason stays
+		c.poolEvent(h.session, p.name, c.disableSlots(h.session, p, inService, ending.Why))
+	}
+}
+
+// checkNamed checks a named pool. Its lock may be nil.
+func (c *Core) checkNamed(p *pool, l *lock) error {
+	n := p.named
+	present, enabled := n.inventory.Present(), p.enabledOf(n.inventory)
+	switch {
+	case present.Len() != enabled.Len()+uint64(len(p.disabled)):
+		return invariant.Broken("the pool %q has a disabled slot without a name", p.name)
+	case n.queue.InService() != enabled:
+		return invariant.Broken("the pool %q: the claims have missed a change of the disabled slots", p.name)
+	case l == nil:
+		return nil
+	case n.queue.Len() != l.waiters.Len:
+		return invariant.Broken("the pool %q has %d waiters, but indexes %d", p.name, l.waiters.Len, n.queue.Len())
+	case c.locks.upgrades[l] != nil:
+		return invariant.Broken("the named pool %q has a waiting upgrade", p.name)
+	}
+	for h := range c.locks.allHolds(l) {
+		if err := n.checkHold(h); err != nil {
+			return err
+		}
+	}
+	for w := range l.waiters.All() {
+		if f := p.admitWaiter(w); f.reason != dlmv1.Reason_REASON_OK {
+			return invariant.Broken("the pool %q: waiter %d can never be granted: %s", p.name, w.id, f.detail)
+		}
+	}
+	return nil
+}
+
+func (n *namedSlots) checkHold(h *hold) error {
+	for _, r := range h.slots() {
+		if r.Count != 1 || !n.inventory.Present().Has(r.First) {
+			return invariant.Broken("hold %d has slot %d, which is not in the inventory", h.token, r.First)
+		}
+		slot := n.inventory.At(int(r.First))
+		switch {
+		case r.Named.GetName() != slot.Name, r.Named.GetAttributes() != string(slot.Attributes):
+			return invariant.Broken("hold %d has an outdated description of %q", h.token, slot.Name)
+		case !h.options.selector.Matches(slot):
+			return invariant.Broken("hold %d has %q, which its selector does not match", h.token, slot.Name)
+		}
+	}
+	if !h.kept() && n.clean.Overlaps(h.occupies()) {
+		return invariant.Broken("hold %d has a slot that is marked clean", h.token)
+	}
+	return nil
+}

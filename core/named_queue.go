@@ -1,0 +1,177 @@
+package core
+
+import (
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/claims"
+	"dlm/core/internal/invariant"
+	"dlm/internal/inventory"
+)
+
+// This file admits and serves the acquires of a named pool. Elsewhere only the next waiter can be
+// granted. Here any waiter can, with slots that no older one claims.
+
+// demand accepts nil.
+func (o *acquireOptions) demand() claims.Demand {
+	o = o.get()
+	return claims.Demand{Selector: o.selector, Below: o.permits, Weight: o.weight}
+}
+
+func checkSelector(m *dlmv1.Acquire) rejection {
+	switch err := inventory.Selector(m.Selector).Check(); {
+	case err != nil:
+		return invalid("%v", err)
+	case !m.Pool:
+		return invalid("an acquire with a selector must take slots of a pool")
+	case len(m.Also) > 0:
+		return invalid("an acquire with a selector takes one pool; acquire the other locks separately")
+	case m.Replaces != 0:
+		return invalid("a mode change cannot have a selector")
+	}
+	return rejection{}
+}
+
+// tooFewMatches rejects an acquire for which the inventory has too few slots. Disabled ones count, because
+// a waiter that lacks them delays nobody.
+func tooFewMatches(q *claims.Queue[*waiter], d claims.Demand) rejection {
+	matches := q.Matches(d).Len()
+	f := rejection{reason: dlmv1.Reason_REASON_OTHER_PERMITS, limit: matches}
+	switch {
+	case matches >= d.Weight:
+		return rejection{}
+	case d.Selector != "" && matches == 0:
+		f.detail = messagef("no slot of the pool matches %q", d.Selector)
+	case d.Selector != "":
+		f.detail = messagef("the acquire needs %d slots that match %q, but the pool has %d", d.Weight, d.Selector, matches)
+	case d.Below < anySlot:
+		const format = "the acquire needs %d of the pool's slots, but it has %d among the first %d, " +
+			"which are all that its number of permits allows"
+		f.detail = messagef(format, d.Weight, matches, d.Below)
+	default:
+		f.detail = messagef("the acquire needs %d of the pool's slots, but it has %d", d.Weight, matches)
+	}
+	return f
+}
+
+// checkGroups bounds the time of serving a named pool (G10).
+func (c *Core) checkGroups(name string, o *acquireOptions) rejection {
+	n := c.namedOf(name)
+	if n == nil || n.queue.Groups() < dlmv1.MaxWaiterGroups || n.queue.Waiting(o.demand()) > 0 {
+		return rejection{}
+	}
+	const format = "too many different selectors and weights: the pool's waiters have %d, and the limit is %d"
+	return limitReached(dlmv1.MaxWaiterGroups, format, uint64(n.queue.Groups()))
+}
+
+// usable returns the slots that an acquire would take if they were free.
+func (n *namedSlots) usable(d claims.Demand) inventory.Set {
+	if d.Exclusive() {
+		return claims.Everything()
+	}
+	return n.queue.Matches(d).And(n.queue.InService())
+}
+
+// fits reports whether an acquire can do without some slots.
+func (n *namedSlots) fits(d claims.Demand, without inventory.Set) bool {
+	if d.Exclusive() {
+		return without.Empty()
+	}
+	return n.usable(d).Without(without).Len() >= d.Weight
+}
+
+// occupied returns the slots of all holds of a named pool.
+func (c *Core) occupied(l *lock) (slots inventory.Set) {
+	if h := c.locks.anyHold(l); h != nil && h.mode == dlmv1.Mode_MODE_EXCLUSIVE {
+		return h.occupies()
+	}
+	for _, span := range c.takenSlots(l) {
+		slots.AddRange(int(span.first), int(span.end))
+	}
+	return slots
+}
+
+// unavailable returns the slots that are held, or claimed before a waiter's ID. An arrival has the ID 0.
+func (c *Core) unavailable(n *namedSlots, l *lock, id uint64) inventory.Set {
+	claimed := n.queue.ClaimedBefore(id).Without(n.handed)
+	return c.occupied(l).Or(claimed)
+}
+
+// nextGrantable returns the oldest waiter of a named pool that can be granted now, or nil.
+func (c *Core) nextGrantable(n *namedSlots, l *lock) *waiter {
+	for w := range n.queue.Candidates(c.occupied(l)) {
+		if c.grantable(l, w) {
+			return w
+		}
+	}
+	return nil
+}
+
+// assignNamed gives a new hold its slots, and marks them dirty. id is that of its waiter.
+func (c *Core) assignNamed(n *namedSlots, h *hold, id uint64) {
+	if d := h.options.demand(); !d.Exclusive() {
+		var lowest inventory.Set
+		missing := d.Weight
+		for number := range n.usable(d).Without(c.unavailable(n, h.lock, id)).All() {
+			lowest.Add(number)
+			if missing--; missing == 0 {
+				break
+			}
+		}
+		if missing > 0 {
+			panic(invariant.Broken("the pool %q is granted to hold %d, but lacks %d slots", h.lock.name, h.token, missing))
+		}
+		h.options.slots = n.describe(lowest)
+	}
+	n.clean = n.clean.Without(h.occupies())
+}
+
+// notifyWanted is notifyContended for a named pool, in which only the holds that a waiter matches are
+// contended. The holders of the slots in told know it already.
+func (c *Core) notifyWanted(n *namedSlots, l *lock, afterToken uint64, told inventory.Set) {
+	wanted := n.queue.MatchedBefore(0)
+	for h := l.holds.Last; h != nil && h.token > afterToken; h = h.inLock.Prev {
+		slots := h.occupies()
+		if !h.revoked && slots.Overlaps(wanted) && !slots.Overlaps(told) {
+			c.notifyHolder(h)
+		}
+	}
+}
+
+// namedObstacle is obstacle for a named pool.
+func (e *explainer) namedObstacle(n *namedSlots, w *waiter) *dlmv1.Obstacle {
+	l, d := w.lock, w.options.demand()
+	e.spend(n.queue.Groups() + len(e.c.takenSlots(l)))
+	o := &dlmv1.Obstacle{Lock: l.name, DelayedUntil: l.delayedUntil()}
+	if n.fits(d, e.c.unavailable(n, l, w.id)) {
+		if l.delay == nil {
+			return nil
+		}
+		return o
+	}
+
+	occupied := e.c.occupied(l)
+	own, needed := n.shortfall(d, occupied), n.usable(d)
+	o.MissingSlots = own.missingSlots
+	if own == (shortfall{}) { // so the claim on a free slot is what matters
+		needed = needed.Without(occupied)
+		o.OnlyBehind = l.delay == nil
+	}
+	var ahead shortfall
+	if claimant := n.queue.Claimant(w.id, needed); claimant != nil && own.missingSlots == 0 {
+		ahead = n.shortfall(claimant.options.demand(), occupied)
+		o.Behind = e.c.waiterInfo(claimant)
+		e.steps -= int(o.Behind.Together) // waiterInfo has scanned them
+	}
+	e.nameHolders(o, l, own, ahead)
+	return o
+}
+
+// shortfall returns what an acquire would lack if nobody claimed a slot.
+func (n *namedSlots) shortfall(d claims.Demand, occupied inventory.Set) shortfall {
+	switch usable := n.usable(d); {
+	case usable.Len() < d.Weight:
+		return shortfall{missingSlots: d.Weight - usable.Len()}
+	case !n.fits(d, occupied):
+		return shortfall{named: &usable}
+	}
+	return shortfall{}
+}
