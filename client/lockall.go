@@ -35,6 +35,9 @@ func (s *Session) LockAll(ctx context.Context, names []string, opts ...LockOptio
 	if err != nil {
 		return nil, err
 	}
+	if o.acquire.GetSelector() != "" {
+		return s.lockSelected(ctx, names, opts)
+	}
 	got := make([]*Lock, len(names))
 	for i, name := range names {
 		if o.reentrant && err == nil {
@@ -71,6 +74,18 @@ func (s *Session) LockAll(ctx context.Context, names []string, opts ...LockOptio
 	}
 	all.Wait()
 	return nil, err
+}
+
+// lockSelected is LockAll with Select.
+func (s *Session) lockSelected(ctx context.Context, names []string, opts []LockOption) ([]*Lock, error) {
+	if len(names) != 1 {
+		return nil, fmt.Errorf("client: lock %q: %w: an acquire with a selector takes one pool", names, ErrInvalid)
+	}
+	lk, err := s.Lock(ctx, names[0], opts...)
+	if err != nil {
+		return nil, err
+	}
+	return []*Lock{lk}, nil
 }
 
 // lockAtomically acquires the locks that are nil in got, with one request.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strconv"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client/engine"
@@ -15,8 +16,11 @@ import (
 // PoolInfo describes a [Pool]. Its holders and waiters are those of the lock with the same name.
 type PoolInfo struct{ *dlmv1.PoolInfo }
 
-// SlotInService reports whether a slot is below the pool's size and not disabled.
-func (p PoolInfo) SlotInService(slot uint64) bool { return slot < p.GetSize() && !p.SlotDisabled(slot) }
+// SlotInService reports whether a slot exists and is not disabled.
+func (p PoolInfo) SlotInService(slot uint64) bool {
+	includes := func(r *dlmv1.SlotRange) bool { return r.GetFirst() <= slot && slot < r.GetFirst()+r.GetCount() }
+	return slot < p.GetSize() && !p.SlotDisabled(slot) && !slices.ContainsFunc(p.GetVacant(), includes)
+}
 
 // SlotDisabled reports whether a slot is disabled.
 func (p PoolInfo) SlotDisabled(slot uint64) bool {
@@ -67,7 +71,10 @@ func (c *Client) listPools(
 // PoolOption configures a change of a pool.
 type PoolOption func(*poolOptions)
 
-type poolOptions struct{ by string }
+type poolOptions struct {
+	by                      string
+	prune, nameHeld, dryRun bool
+}
 
 // PoolBy names the requester, such as a user and host, in the server's audit log and in the record of
 // a disabled slot. The length limit of session labels applies.
@@ -105,6 +112,39 @@ func (c *Client) EnableSlot(
 	return c.changePool(ctx, fmt.Sprintf("enable slot %d of %q", slot, pool), op, opts)
 }
 
+// DisableSlots is [Client.DisableSlot] for several slots, each given by its name or its decimal number.
+// They change at once, so no waiter gets one of them in between. Until all servers run release 0.10, it
+// returns [ErrUnsupported].
+func (c *Client) DisableSlots(
+	ctx context.Context, pool string, slots []string, why string, opts ...PoolOption,
+) (rejected uint64, err error) {
+	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_DISABLE, Why: why}
+	return c.changeSlots(ctx, fmt.Sprintf("disable slots of %q", pool), op, slots, opts)
+}
+
+// EnableSlots undoes [Client.DisableSlots].
+func (c *Client) EnableSlots(ctx context.Context, pool string, slots []string, opts ...PoolOption) error {
+	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_ENABLE}
+	_, err := c.changeSlots(ctx, fmt.Sprintf("enable slots of %q", pool), op, slots, opts)
+	return err
+}
+
+func (c *Client) changeSlots(
+	ctx context.Context, what string, op *dlmv1.ChangePool, slots []string, opts []PoolOption,
+) (rejected uint64, err error) {
+	if len(slots) == 0 { // the server would take slot 0
+		return 0, fmt.Errorf("client: %s: %w: no slot was given", what, ErrInvalid)
+	}
+	for _, slot := range slots {
+		if number, err := strconv.ParseUint(slot, 10, 64); err == nil {
+			op.Slots = append(op.Slots, number)
+		} else {
+			op.Names = append(op.Names, slot)
+		}
+	}
+	return c.changePool(ctx, what, op, opts)
+}
+
 // RemovePool makes a pool an ordinary lock again. It returns [ErrInUse] while the pool has holders or
 // waiters, and does nothing if there is no such pool.
 func (c *Client) RemovePool(ctx context.Context, pool string, opts ...PoolOption) error {
@@ -116,12 +156,25 @@ func (c *Client) RemovePool(ctx context.Context, pool string, opts ...PoolOption
 func (c *Client) changePool(
 	ctx context.Context, what string, op *dlmv1.ChangePool, opts []PoolOption,
 ) (rejected uint64, err error) {
+	a, err := c.sendPoolChange(ctx, what, op, opts)
+	return a.GetLength(), err
+}
+
+func (c *Client) sendPoolChange(
+	ctx context.Context, what string, op *dlmv1.ChangePool, opts []PoolOption,
+) (*dlmv1.Answer, error) {
 	var o poolOptions
 	for _, opt := range opts {
 		opt(&o)
 	}
-	a, err := c.operate(ctx, what, o.by, &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: op}})
-	return a.GetLength(), poolError(what, err)
+	op.Prune, op.NameHeld, op.DryRun = o.prune, o.nameHeld, o.dryRun
+	r := &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: op}}
+	isNew := r.NeededVersion() >= dlmv1.NamedSlotsVersion
+	a, err := c.operate(ctx, what, o.by, r)
+	if isNew && errors.Is(err, ErrUnsupported) {
+		return nil, fmt.Errorf("client: %s: %w", what, engine.NamedSlotsUnsupported(a))
+	}
+	return a, poolError(what, err)
 }
 
 // poolError rewords the refusal of a server that does not know pools, and returns any other error.

@@ -51,7 +51,7 @@ func adopt(t *testing.T, a *dlmv1.Acquire) (all []adopted) {
 	first, second := w.client(Config{}, 1), w.client(Config{}, 1)
 	session := first.session(time.Minute)
 	if a.GetPool() {
-		define := &dlmv1.ChangePool{Pool: a.GetLock(), Kind: dlmv1.ChangePool_KIND_SET_SIZE, Size: 3}
+		define := acquirefields.DefinePool()
 		first.must(first.e.Do(first.clock(), 0, session, &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: define}}))
 	}
 	if a.GetReplaces() == 0 {

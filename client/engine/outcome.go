@@ -137,7 +137,9 @@ func (s *session) endingToSend(token uint64) *dlmv1.Ending {
 	if !s.e.SendsEndings() {
 		return nil
 	}
-	return h.facts().ending(h.users())
+	f := h.facts()
+	lost := f.loss(h.users()) != finished || f.departed.loss != finished
+	return h.extras.marks.addTo(f.ending(h.users()), lost)
 }
 
 // hasUnsentStatus reports whether an exit status was declared after the token's last release.
@@ -198,5 +200,5 @@ func (s *session) mayHaveUnknownTokens() bool {
 }
 
 func sameEnding(a, b *dlmv1.Ending) bool {
-	return a.GetKind() == b.GetKind() && a.GetKeepNanos() == 0 && !a.HasExitStatus()
+	return a.GetKind() == b.GetKind() && a.GetKeepNanos() == 0 && !a.HasExitStatus() && !a.MarksSlots()
 }

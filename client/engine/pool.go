@@ -11,6 +11,9 @@ func PoolsUnsupported(a *dlmv1.Answer) *Error {
 
 // acquireError is answerError for the answer to an acquire.
 func (r *request) acquireError(a *dlmv1.Answer) error {
+	if a.GetReason() == dlmv1.Reason_REASON_UNSUPPORTED && r.op.GetAcquire().GetSelector() != "" {
+		return NamedSlotsUnsupported(a)
+	}
 	if a.GetReason() == dlmv1.Reason_REASON_UNSUPPORTED && r.op.GetAcquire().GetPool() {
 		return PoolsUnsupported(a)
 	}

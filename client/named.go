@@ -1,0 +1,104 @@
+package client
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/internal/inventory"
+)
+
+// A Slot is a slot of a named pool; see [Client.ApplyInventory].
+type Slot struct {
+	Number     uint64
+	Name       string
+	Attributes map[string]string
+	// Dirty is true unless the previous holder called [Lock.MarkClean] before it released the slot.
+	Dirty bool
+}
+
+// Select is like [Pool], but takes only named slots that meet all terms of a selector, such as
+// "os=android,name!=pixel-a". A missing attribute counts as empty. [Lock.NamedSlots] returns the slots.
+//
+// The call fails with [ErrPermits] if too few slots match, and waits while they are disabled. It takes
+// one pool. With [Reentrant], it fails with [ErrAlreadyHeld] if the session holds only other slots.
+// Several Select options must all be met.
+func Select(selector string) LockOption {
+	return func(o *lockOptions) {
+		Pool()(o)
+		if o.acquire.Selector != "" {
+			o.acquire.Selector += ","
+		}
+		o.acquire.Selector += selector
+		if selector == "" { // probably an unset variable
+			o.err = fmt.Errorf("client: select: %w: the selector is empty; use Pool for any slot", ErrInvalid)
+		} else if err := inventory.Selector(o.acquire.Selector).Check(); err != nil {
+			o.err = fmt.Errorf("client: select: %w: %w", ErrInvalid, err)
+		}
+	}
+}
+
+// NamedSlots describes the hold's [Lock.Slots] as of the grant. It returns nil if they have no names.
+func (lk *Lock) NamedSlots() []Slot {
+	if ranges := lk.slots.Load(); ranges != nil {
+		return NamedSlots(*ranges)
+	}
+	return nil
+}
+
+// NamedSlots is [Lock.NamedSlots] for a holder in a [LockInfo], or for the inventory of a [PoolInfo].
+func NamedSlots(ranges []*dlmv1.SlotRange) (slots []Slot) {
+	for _, r := range ranges {
+		if slot := slotOf(r.GetFirst(), r.GetNamed()); slot != nil {
+			slots = append(slots, *slot)
+		}
+	}
+	return slots
+}
+
+func slotOf(number uint64, s *dlmv1.NamedSlot) *Slot {
+	if s == nil {
+		return nil
+	}
+	attributes := maps.Collect(inventory.Attributes(s.GetAttributes()).All())
+	return &Slot{Number: number, Name: s.GetName(), Attributes: attributes, Dirty: s.GetDirty()}
+}
+
+// MarkClean makes the following [Lock.Unlock], HandOver or Close tell the next holder that the named
+// slots need no cleanup. Call it after your own cleanup. The slots stay dirty if the hold is lost, or
+// if another caller of a [Reentrant] hold does not call it.
+//
+// It returns [ErrInvalid] if the hold has no named slots, and [Lock.Err] if it has ended.
+func (lk *Lock) MarkClean() error {
+	return lk.markSlots(func(l *loop) {
+		if !lk.markedClean {
+			l.engine.MarkClean(lk.s.id, lk.Token())
+		}
+		lk.markedClean = true
+	})
+}
+
+// MarkDisabled makes the following [Lock.Unlock], HandOver or Close disable the named slots, before any
+// waiter gets them. It needs no pools permission. why is cut to 256 bytes. The errors are those of
+// [Lock.MarkClean].
+func (lk *Lock) MarkDisabled(why string) error {
+	why = strings.ToValidUTF8(why[:min(len(why), dlmv1.MaxSlotTextBytes)], "")
+	return lk.markSlots(func(l *loop) { l.engine.MarkDisabled(lk.s.id, lk.Token(), why) })
+}
+
+func (lk *Lock) markSlots(mark func(*loop)) error {
+	if ranges := lk.slots.Load(); ranges == nil || !dlmv1.HasNames(*ranges) {
+		return fmt.Errorf("client: mark the slots of %q: %w: the hold has no named slots", lk.name, ErrInvalid)
+	}
+	lk.s.c.onLoop(func(l *loop, _ time.Duration) {
+		if !lk.ended.Load() {
+			mark(l)
+		}
+	})
+	if err := lk.Err(); err != nil {
+		return fmt.Errorf("client: mark the slots of %q: %w", lk.name, err)
+	}
+	return nil
+}
