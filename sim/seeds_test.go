@@ -38,7 +38,7 @@ func TestSeeds(t *testing.T) {
 
 // TestSampleOfEachRange is what `make test` runs instead of the larger batches of clusters.
 func TestSampleOfEachRange(t *testing.T) {
-	for _, first := range []uint64{plan.ThreeServers, plan.GrowingGroups, plan.FiveServers, plan.StoppedInTurn, plan.SmallDisks, plan.ShortLogs} {
+	for _, first := range []uint64{plan.ThreeServers, plan.GrowingGroups, plan.FiveServers, plan.StoppedInTurn, plan.SmallDisks, plan.ShortLogs, plan.NamedSlots} {
 		batch(t, run.Range{First: first, Last: first + 1})
 	}
 }
@@ -94,6 +94,17 @@ func TestShortLogs(t *testing.T) {
 		seeds.Last = seeds.First + 17
 	}
 	batch(t, seeds)
+}
+
+func TestNamedSlots(t *testing.T) {
+	testsize.Slow(t)
+	seeds := run.Range{First: plan.NamedSlots, Last: plan.NamedSlots + 39}
+	total := batch(t, seeds)
+	for _, check := range []string{"G7 passes a waiter", "G6 clean slots", "G1 disabled by the holder", "G6 reentry by selector"} {
+		if total.Checks[check] == 0 {
+			t.Errorf("seeds %v never check %q", seeds, check)
+		}
+	}
 }
 
 // TestBoundedLogs runs the first of those plans in which the length of the log is judged.

@@ -16,6 +16,7 @@ const (
 	StoppedInTurn = 6_000_000_000 // three servers, with repeated graceful shutdowns
 	SmallDisks    = 7_000_000_000 // three servers, whose disks have unequal, permanent limits
 	ShortLogs     = 8_000_000_000 // the other kinds in turn, with short segments and early snapshots
+	NamedSlots    = 9_000_000_000 // one server, three, or a growing cluster, with named pools
 	seedsPerRange = 1_000_000_000
 )
 
@@ -24,6 +25,10 @@ func rangeOf(seed uint64) uint64 { return seed - seed%seedsPerRange }
 
 // kindOf returns the range whose kind of cluster a seed has.
 func kindOf(seed uint64) uint64 {
+	if rangeOf(seed) == NamedSlots {
+		kinds := [...]uint64{0, 0, ThreeServers, 0, 0, GrowingGroups, 0}
+		return kinds[seed%uint64(len(kinds))]
+	}
 	if rangeOf(seed) != ShortLogs {
 		return rangeOf(seed)
 	}
@@ -59,6 +64,8 @@ func FamilyOf(seed uint64) string {
 		return "small-disks"
 	case ShortLogs:
 		return "short-logs"
+	case NamedSlots:
+		return "named-slots"
 	}
 	return "single"
 }

@@ -13,6 +13,9 @@ import (
 func Expand(seed uint64) Plan {
 	from := func(label uint64) Chooser { return stream{netsim.NewRNG(seed, label)} }
 	p := Draw(from)
+	if rangeOf(seed) == NamedSlots {
+		drawNamedSlots(from(spec.StreamNamedSlots), &p)
+	}
 	if n := serversOf(seed); n > 1 {
 		drawCluster(from(StreamCluster), &p, n)
 	}

@@ -47,7 +47,7 @@ func (t *Totals) TooLenient() (excess []string) {
 
 // unjudgedPercent has the families whose plans damage lock tables. The rows L5 and runs of
 // reach.tsv give their measured shares.
-var unjudgedPercent = map[string]int{"growing": 1, "three": 2, "shutdowns": 2, "five": 4, "short-logs": 1}
+var unjudgedPercent = map[string]int{"growing": 1, "three": 2, "shutdowns": 2, "five": 4, "short-logs": 1, "named-slots": 1}
 
 func mostUnjudged(family string, runs int) int {
 	percent, excused := unjudgedPercent[family]

@@ -53,6 +53,10 @@ type Op struct {
 	Permits, Weight uint64 `json:",omitempty"`
 	// Pool takes Weight slots of a pool, instead of naming Permits.
 	Pool bool `json:",omitempty"`
+	// Selector chooses among the slots of a named pool.
+	Selector string `json:",omitempty"`
+	// Clean and Disable mark the named slots when the work has ended.
+	Clean, Disable bool `json:",omitempty"`
 	// Also are further locks, which are acquired together with Lock.
 	Also []string `json:",omitempty"`
 	// Reenter reuses the session's hold of Lock, if it has one, together with the hold's other users.
@@ -115,6 +119,21 @@ type Op struct {
 	Value int `json:",omitempty"`
 	// Limits is the argument of OpSetLimits.
 	Limits *Limits `json:",omitempty"`
+	// Pools, if set, is the argument of OpPool, instead of Which.
+	Pools *PoolChange `json:",omitempty"`
 	// Rights is the argument of OpSetRights.
 	Rights string `json:",omitempty"`
 }
+
+// PoolChange applies an inventory if it has one. Otherwise it disables or enables several slots.
+type PoolChange struct {
+	Inventory               []Device `json:",omitempty"`
+	Prune, NameHeld, DryRun bool     `json:",omitempty"`
+
+	Enable bool     `json:",omitempty"`
+	Slots  []uint64 `json:",omitempty"`
+	Names  []string `json:",omitempty"`
+}
+
+// Device is a named slot.
+type Device struct{ Name, Attributes string }

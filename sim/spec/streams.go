@@ -38,4 +38,5 @@ const (
 	StreamTokenFiles
 	StreamVersionLimits
 	StreamShortLogs
+	StreamNamedSlots
 )

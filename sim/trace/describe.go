@@ -53,6 +53,12 @@ func describeRequest(r *dlmv1.Request) string {
 	case *dlmv1.Request_ChangePool:
 		p := op.ChangePool
 		s += fmt.Sprintf(" %s: %v %d", p.GetPool(), p.GetKind(), p.GetSize()+p.GetSlot())
+		if p.ListsSlots() {
+			s += fmt.Sprint(", ", p.GetSlots(), p.GetNames())
+		}
+		for _, slot := range p.GetInventory() {
+			s += fmt.Sprintf(", %s (%s)", slot.GetName(), slot.GetAttributes())
+		}
 	case *dlmv1.Request_Attach:
 		return fmt.Sprintf("%s to session %d in place of instance %d", s, r.GetSession(), op.Attach.GetReplaces())
 	case *dlmv1.Request_Acquire:
@@ -63,6 +69,9 @@ func describeRequest(r *dlmv1.Request) string {
 		}
 		if a.GetPool() {
 			s += fmt.Sprintf(", %d of the pool's slots", max(a.GetWeight(), 1))
+		}
+		if a.GetSelector() != "" {
+			s += " with " + a.GetSelector()
 		}
 		if len(a.GetAlso()) > 0 {
 			s += ", together with " + strings.Join(a.GetAlso(), ", ")

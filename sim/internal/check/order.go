@@ -154,7 +154,8 @@ func (c *orderChecker) callEnded(r observe.Result) {
 		return
 	}
 	k := c.calls[i]
-	mayMeetOwnHold := k.Reentrant && k.exclusive() // it cannot join a shared hold
+	// It can join neither a shared hold as an exclusive caller, nor slots that it has not selected.
+	mayMeetOwnHold := k.Reentrant && (k.exclusive() || k.acquire.GetSelector() != "")
 	switch {
 	case r.Err == nil && r.Joined == 0:
 		c.granted(k, c.calls[:i])

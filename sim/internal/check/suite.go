@@ -46,6 +46,7 @@ var checkers = []func(*Suite){
 	watchFullDisks,
 	watchDeletedFiles,
 	watchShortLogs,
+	watchNamedSlots,
 	recordHistory,
 }
 

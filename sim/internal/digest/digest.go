@@ -85,6 +85,9 @@ func (d *Digest) op(r *dlmv1.Request) {
 		if a.GetPool() {
 			d.Num(35)
 		}
+		if a.GetSelector() != "" {
+			d.Text(a.GetSelector())
+		}
 	case *dlmv1.Request_ChangePool:
 		d.Num(33, uint64(op.ChangePool.GetKind()), op.ChangePool.GetSize(), op.ChangePool.GetSlot())
 		d.Text(op.ChangePool.GetPool())
@@ -137,6 +140,10 @@ func (d *Digest) ending(e *dlmv1.Ending) {
 // slots adds each number of the ranges, so that the hash does not depend on how they are split.
 func (d *Digest) slots(ranges []*dlmv1.SlotRange) {
 	for _, r := range ranges {
+		if s := r.GetNamed(); s != nil {
+			d.Text(s.GetName() + "," + s.GetAttributes())
+			d.Num(Bit(s.GetDirty()))
+		}
 		for n := range r.GetCount() {
 			d.Num(r.GetFirst() + n)
 		}

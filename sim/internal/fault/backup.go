@@ -184,7 +184,7 @@ func (in *Injector) serveRestored(d *simdisk.Disk, r *backup.Reader) {
 	if !ok {
 		return
 	}
-	if wrong := in.checks.Log.PoolsError(table.Pools(), r.Header.Index); wrong != "" {
+	if wrong := in.checks.Log.RestoredPoolsError(table.Pools(), r.Header.Index); wrong != "" {
 		in.Fail("G5", "a restore has changed pools: it has %s", wrong)
 	}
 	in.checks.CheckRestored(table)

@@ -76,7 +76,7 @@ func (l *Log) applyEffect(s *Session, r *dlmv1.Request, a *dlmv1.Answer) {
 				end = dlmv1.EndedHold_END_HANDED_OVER
 			}
 			l.endAsDeclared(k, h, op.Release.GetEnding(), end)
-			l.handOver(k, op.Release, a)
+			l.handOver(k, h, op.Release, a)
 		}
 	case *dlmv1.Request_SetValue:
 		if k, h := l.requireHold(s, "a new value", op.SetValue.GetLock(), op.SetValue.GetToken(), false); h != nil {

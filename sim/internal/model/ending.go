@@ -21,6 +21,7 @@ func (l *Log) endAsDeclared(k *lockState, h *holdState, ending *dlmv1.Ending, re
 	if ending.HasExitStatus() {
 		h.exits = []reportedExit{{l.Index, ending.GetExitStatus()}}
 	}
+	l.markSlots(k, h, ending)
 	if ending.IsLoss() {
 		l.report.Checked("G6 holds given up")
 		l.recordEnd(k, h, declaredEnds[ending.GetKind()]).GivenUp = true

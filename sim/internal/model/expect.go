@@ -13,6 +13,8 @@ const mustWait = dlmv1.Reason(-1)
 // call Request.NeededVersion, because that is what it checks.
 func firstVersionOf(r *dlmv1.Request) uint64 {
 	switch {
+	case usesNamedSlots(r):
+		return core.Version9
 	case r.GetAcquire().GetPool(), r.GetChangePool() != nil:
 		return core.Version7
 	case r.GetAcquire().GetBehindOwn(), r.GetAcquire().GetMinHoldNanos() > 0:
@@ -101,7 +103,7 @@ func (l *Log) expectAcquire(s *Session, op *dlmv1.Acquire) dlmv1.Reason {
 		if k.otherPermits(m) {
 			return dlmv1.Reason_REASON_OTHER_PERMITS
 		}
-		free = free && len(k.queue) == 0 && k.delayed == 0 && k.admits(m)
+		free = free && !k.heldUp(m, k.queue) && k.delayed == 0 && k.admits(m)
 		full = full || uint64(len(k.queue)) >= l.limits.GetWaitersPerLock()
 		unused += digest.Bit(!k.Used())
 	}

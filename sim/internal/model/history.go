@@ -39,7 +39,7 @@ func (l *Log) recordEnd(k *lockState, h *holdState, end dlmv1.EndedHold_End) *dl
 		r.Mode = dlmv1.Mode_MODE_SHARED
 	}
 	if l.version >= core.Version5 {
-		r.Slots = rangesOf(h.slots)
+		r.Slots = h.recordedSlots()
 	}
 	notable := isLoss(r) || len(h.exits) > 0 || h.toBeKept || r.GetHeldNanos() >= uint64(time.Second)
 	if notable && !h.Revoked && l.version >= core.Version4 {

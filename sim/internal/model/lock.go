@@ -3,6 +3,7 @@ package model
 import (
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 )
 
@@ -17,6 +18,7 @@ type holdState struct {
 	inheritsDeadline bool     // its deadline is that of the hold that it replaced
 	Former           []uint64 // its tokens before changes of mode, which its holder may still use
 	slots            []uint64
+	described        []*dlmv1.SlotRange // the same slots, with any names
 
 	// For the history.
 	granted, date, waited uint64
@@ -58,6 +60,7 @@ type lockState struct {
 	delayShared bool
 	changed     bool // since the last version
 	handed      handOverTarget
+	handedSlots []uint64 // during a handover in a named pool: the released slots
 	freeing     []uint64 // the slots of holds that end in this step, perhaps only after a grant
 	history     []lockVersion
 	pool        *poolState // nil unless it is a pool

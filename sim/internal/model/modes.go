@@ -10,12 +10,13 @@ import (
 type holdMode struct {
 	shared          bool
 	Permits, Weight uint64 // 0 unless the lock is a semaphore
+	Selector        string
 }
 
 func holdModeOf(a *dlmv1.Acquire) holdMode {
 	m := holdMode{shared: a.GetMode() == dlmv1.Mode_MODE_SHARED, Permits: a.GetPermits(), Weight: a.GetWeight()}
 	if a.GetPool() {
-		m.Permits = dlmv1.MaxPoolSlots
+		m.Permits, m.Selector = dlmv1.MaxPoolSlots, a.GetSelector()
 	}
 	if m.Permits > 0 {
 		m.Weight = max(m.Weight, 1)
@@ -113,11 +114,12 @@ func (h *handOverTarget) complete(a *dlmv1.Answer, lock string) bool {
 
 // handOver checks that a release hands the lock to the named session exactly if that session waits
 // for it and can have it.
-func (l *Log) handOver(k *lockState, op *dlmv1.Release, a *dlmv1.Answer) {
+func (l *Log) handOver(k *lockState, released *holdState, op *dlmv1.Release, a *dlmv1.Answer) {
 	if op.GetTo() == 0 {
 		return
 	}
 	can := false
+	k.handedSlots = k.occupies(released)
 	for _, w := range k.queue {
 		if w.session == op.GetTo() {
 			can = l.mayUse(k.Name) && w.active(l.Now) && l.grantableSkipping(k, w)
@@ -132,6 +134,9 @@ func (l *Log) handOver(k *lockState, op *dlmv1.Release, a *dlmv1.Answer) {
 	if can {
 		l.report.Checked("G7 handed over")
 		k.handed = handOverTarget{op.GetTo(), a.GetToken()}
+	}
+	if !can || !k.pool.named() {
+		k.handedSlots = nil
 	}
 }
 

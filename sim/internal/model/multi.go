@@ -86,7 +86,7 @@ func (k *lockState) grantable(now uint64, w *waiter) bool {
 
 // waitsNeedlessly reports whether an acquire that still waits after an entry could have all its locks.
 func (l *Log) waitsNeedlessly(p queuePosition) bool {
-	return len(p.ahead()) == 0 && l.grantableSkipping(p.k, p.w)
+	return !p.k.heldUp(p.w.holdMode, p.ahead()) && l.grantableSkipping(p.k, p.w)
 }
 
 // grantableSkipping reports whether a waiter could have all its locks if it skipped the queue of k. It
@@ -96,7 +96,8 @@ func (l *Log) grantableSkipping(k *lockState, w *waiter) bool {
 		if p.k.delayed > l.Now {
 			return false
 		}
-		if !p.k.grantable(l.Now, p.w) || p.k != k && len(p.ahead()) > 0 {
+		skips := p.k == k && !k.pool.named() // claims still apply to the slots that are not handed over
+		if !p.k.grantable(l.Now, p.w) || !skips && p.k.heldUp(p.w.holdMode, p.ahead()) {
 			return false
 		}
 	}
@@ -179,7 +180,7 @@ func (l *Log) grantAll(s *Session, a *dlmv1.Answer, all []queuePosition, ahead [
 		}
 		h := &holdState{
 			limit: p.w.limit, Delay: p.w.delay, holdMode: p.w.holdMode, value: p.w.value,
-			slots: slotNumbers(x.GetSlots()),
+			slots: slotNumbers(x.GetSlots()), described: x.GetSlots(),
 		}
 		h.granted, h.date, h.minimum = l.Now, l.date, p.w.minimum
 		if l.version >= core.Version4 {
@@ -239,6 +240,9 @@ func (l *Log) expectChange(s *Session, op *dlmv1.Acquire) dlmv1.Reason {
 	m := k.modeAsked(op)
 	if k.Hold(op.GetReplaces()).shared == m.shared {
 		return dlmv1.Reason_REASON_ALREADY_HELD
+	}
+	if k.pool.named() {
+		return dlmv1.Reason_REASON_INVALID
 	}
 	for _, w := range k.queue {
 		switch {

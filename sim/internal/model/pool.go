@@ -12,12 +12,21 @@ import (
 type poolState struct {
 	size     uint64
 	disabled []uint64 // sorted
+	devices  []device // by number; nil unless the pool is named
+}
+
+// clone accepts nil.
+func (p *poolState) clone() *poolState {
+	if p == nil {
+		return &poolState{}
+	}
+	return &poolState{p.size, slices.Clone(p.disabled), slices.Clone(p.devices)}
 }
 
 // inService lists the slots that a hold with so many permits may get.
 func (p *poolState) inService(permits uint64) (slots []uint64) {
 	for n := range min(p.size, permits) {
-		if !slices.Contains(p.disabled, n) {
+		if !slices.Contains(p.disabled, n) && !p.vacant(n) {
 			slots = append(slots, n)
 		}
 	}
@@ -36,6 +45,9 @@ func (p *poolState) refuses(m holdMode, canWait bool) (limit uint64, refused boo
 		return 0, false
 	case m.Permits == 0:
 		return p.size, true
+	case p.named() || m.Selector != "":
+		limit = uint64(len(p.matching(m)))
+		return limit, m.Weight > limit
 	case canWait && len(p.inService(p.size)) == 0:
 		return 0, false
 	}
@@ -45,6 +57,9 @@ func (p *poolState) refuses(m holdMode, canWait bool) (limit uint64, refused boo
 
 // hasFreeSlots reports whether the lock's pool has enough for a hold.
 func (k *lockState) hasFreeSlots(m holdMode) bool {
+	if k.pool.named() {
+		return !k.heldUp(m, nil)
+	}
 	return uint64(len(slices.DeleteFunc(k.pool.inService(m.Permits), k.taken))) >= m.Weight
 }
 
@@ -66,7 +81,12 @@ func (k *lockState) poolConflict(op *dlmv1.Acquire, m holdMode) dlmv1.Reason {
 func (l *Log) expectPoolChange(op *dlmv1.ChangePool) dlmv1.Reason {
 	k := l.Lock(op.GetPool())
 	switch op.GetKind() {
+	case dlmv1.ChangePool_KIND_APPLY:
+		return k.expectApply(op)
 	case dlmv1.ChangePool_KIND_SET_SIZE:
+		if k.pool.named() {
+			return dlmv1.Reason_REASON_INVALID
+		}
 		if slices.ContainsFunc(k.Holds, func(h *holdState) bool { return h.shared && len(h.slots) == 0 }) {
 			return dlmv1.Reason_REASON_IN_USE
 		}
@@ -75,7 +95,7 @@ func (l *Log) expectPoolChange(op *dlmv1.ChangePool) dlmv1.Reason {
 			return dlmv1.Reason_REASON_IN_USE
 		}
 	default:
-		if k.pool == nil {
+		if _, exist := k.pool.clone().listed(op); k.pool == nil || !exist {
 			return dlmv1.Reason_REASON_NOT_FOUND
 		}
 	}
@@ -84,17 +104,17 @@ func (l *Log) expectPoolChange(op *dlmv1.ChangePool) dlmv1.Reason {
 
 // after returns the definition after a change. Both may be nil.
 func (p *poolState) after(op *dlmv1.ChangePool) *poolState {
-	next := &poolState{}
-	if p != nil {
-		next.size, next.disabled = p.size, slices.Clone(p.disabled)
-	}
+	next := p.clone()
+	slots, _ := next.listed(op)
 	switch op.GetKind() {
+	case dlmv1.ChangePool_KIND_APPLY:
+		return p.applied(op)
 	case dlmv1.ChangePool_KIND_SET_SIZE:
 		next.size = op.GetSize()
 	case dlmv1.ChangePool_KIND_DISABLE:
-		next.disabled = slices.Compact(slices.Sorted(slices.Values(append(next.disabled, op.GetSlot()))))
+		next.disabled = slices.Compact(slices.Sorted(slices.Values(append(next.disabled, slots...))))
 	case dlmv1.ChangePool_KIND_ENABLE:
-		next.disabled = slices.DeleteFunc(next.disabled, func(n uint64) bool { return n == op.GetSlot() })
+		next.disabled = without(next.disabled, slots)
 	default:
 		return nil
 	}
@@ -107,10 +127,12 @@ func (l *Log) changePool(op *dlmv1.ChangePool, a *dlmv1.Answer) {
 	next := k.pool.after(op)
 	repeated := fmt.Sprint(next) == fmt.Sprint(k.pool)
 	enables := op.GetKind() == dlmv1.ChangePool_KIND_ENABLE && l.version >= core.Version8
-	k.pool, k.changed, k.Pooled = next, true, true
+	if !op.GetDryRun() {
+		l.setPool(k, next)
+	}
 	rejected := uint64(0)
 	for _, w := range k.queue {
-		if _, refused := k.pool.refuses(w.holdMode, true); !refused {
+		if _, refused := next.refuses(w.holdMode, true); !refused {
 			continue
 		}
 		if repeated || enables {
@@ -119,13 +141,23 @@ func (l *Log) changePool(op *dlmv1.ChangePool, a *dlmv1.Answer) {
 		}
 		rejected++
 		for _, p := range l.positions(&dlmv1.Answer{Session: w.session, Sequence: w.sequence}) {
-			p.w.unservable = true
+			p.w.unservable = !op.GetDryRun()
 		}
 	}
 	if a.GetLength() != rejected {
 		l.report.Fail("G6", "position %d: a change of %q reports %d rejected waiters, but must reject %d",
 			l.Index, k.Name, a.GetLength(), rejected)
 	}
+}
+
+func (l *Log) setPool(k *lockState, next *poolState) {
+	if next.named() && !k.pool.named() {
+		for _, h := range k.Holds {
+			l.report.Checked("G1 named under a holder")
+			h.described = next.describe(h.slots)
+		}
+	}
+	k.pool, k.changed, k.Pooled = next, true, true
 }
 
 // checkUnservable checks that a waiter is rejected exactly if its pool cannot serve it any more.
@@ -158,15 +190,31 @@ func poolStateOf(i *dlmv1.PoolInfo) *poolState {
 	for _, d := range i.GetDisabled() {
 		p.disabled = append(p.disabled, d.GetSlot())
 	}
+	if i.GetNamed() {
+		p.devices = make([]device, p.size)
+	}
+	for _, r := range i.GetInventory() {
+		d := r.GetNamed()
+		p.devices[r.GetFirst()] = device{d.GetName(), d.GetAttributes(), !d.GetDirty()}
+	}
 	return p
 }
 
 // PoolsError describes how a list differs from the definitions at a log index, or returns "".
 func (l *Log) PoolsError(pools []*dlmv1.PoolInfo, index uint64) string {
+	return l.poolsError(pools, index, (*poolState).clone)
+}
+
+// RestoredPoolsError is PoolsError for a restored cluster, whose slots are all dirty.
+func (l *Log) RestoredPoolsError(pools []*dlmv1.PoolInfo, index uint64) string {
+	return l.poolsError(pools, index, func(p *poolState) *poolState { return p.marked(p.claims(holdMode{}), false) })
+}
+
+func (l *Log) poolsError(pools []*dlmv1.PoolInfo, index uint64, expected func(*poolState) *poolState) string {
 	var want, got []string
 	for _, k := range l.Locks {
 		if p := k.At(index).pool; p != nil {
-			want = append(want, fmt.Sprint(k.Name, " ", *p))
+			want = append(want, fmt.Sprint(k.Name, " ", *expected(p)))
 		}
 	}
 	for _, i := range pools {
@@ -201,6 +249,9 @@ func (v *lockVersion) wrongPoolUse(i *dlmv1.PoolInfo) string {
 
 // missingSlots returns how many slots a pool's next waiter needs beyond those in service for it.
 func (v *lockVersion) missingSlots() uint64 {
+	if v.pool.named() {
+		return 0
+	}
 	if len(v.waits) == 0 || slices.ContainsFunc(v.waits, func(w waiter) bool { return w.replaces != 0 }) {
 		return 0
 	}

@@ -80,7 +80,7 @@ func (l *Log) grant(k *lockState, s *Session, a *dlmv1.Answer, h *holdState, bef
 		l.report.Fail("G3", "position %d: token %d is granted after token %d", l.Index, a.GetToken(), l.LastToken)
 	}
 	for _, w := range before {
-		if !w.active(l.Now) {
+		if !w.active(l.Now) || k.pool.named() {
 			continue
 		}
 		l.report.Fail("G7", "position %d: (%d, %d) gets %q before (%d, %d), which waits longer",
@@ -101,7 +101,11 @@ func (l *Log) grant(k *lockState, s *Session, a *dlmv1.Answer, h *holdState, bef
 		l.report.Fail("G9", "position %d: token %d is said to end at %d, its hold limit passes at %d",
 			l.Index, h.Token, a.GetHoldDeadline(), h.deadline)
 	}
-	l.checkSlots(k, h)
+	if k.pool.named() {
+		l.grantNamed(k, h, before)
+	} else {
+		l.checkSlots(k, h)
+	}
 	k.Holds, k.changed = append(k.Holds, h), true
 }
 
@@ -125,10 +129,8 @@ func (l *Log) possible(a *dlmv1.Answer) bool {
 		if p.w.gone || !p.k.grantable(l.Now, p.w) {
 			return false
 		}
-		for _, b := range p.ahead() {
-			if b.active(l.Now) {
-				return false
-			}
+		if p.k.heldUp(p.w.holdMode, l.stillActive(p.ahead())) {
+			return false
 		}
 	}
 	return true
@@ -158,7 +160,7 @@ func (l *Log) answerWaiter(a *dlmv1.Answer) {
 	var ahead [][]*waiter
 	for _, p := range all {
 		before := slices.Clone(p.ahead())
-		if p.k.handed.complete(a, p.k.Name) {
+		if p.k.handed.complete(a, p.k.Name) && !p.k.pool.named() {
 			before = nil
 		}
 		ahead = append(ahead, before)

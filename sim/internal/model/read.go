@@ -97,10 +97,12 @@ func (v *lockVersion) Describe() string {
 		fmt.Fprintf(&b,
 			"session %d holds it under token %d (shared %v, %d of %d permits, slots %v, revoked %v, value %q), ",
 			h.Session, h.Token, h.shared, h.Weight, v.shownPermits(h.holdMode), h.slots, h.Revoked, h.value)
+		b.WriteString(describeSlots(h.described))
 	}
 	for _, w := range v.waits {
 		fmt.Fprintf(&b, "(%d, %d) waits (shared %v, %d of %d permits, for %d locks, in place of %d), ",
 			w.session, w.sequence, w.shared, w.Weight, v.shownPermits(w.holdMode), w.together, w.replaces)
+		b.WriteString(w.Selector)
 	}
 	fmt.Fprintf(&b, "delay until %d", v.delayed)
 	return b.String()
@@ -126,7 +128,7 @@ func describeLock(i *dlmv1.LockInfo) string {
 		v.holds = append(v.holds, holdState{
 			Session: h.GetSession(), Token: h.GetToken(), holdMode: holdModeOf(h.GetMode(), h.GetWeight()),
 			Revoked: h.GetRevoked(), value: string(h.GetValue()),
-			slots: slotNumbers(h.GetSlots()),
+			slots: slotNumbers(h.GetSlots()), described: h.GetSlots(),
 		})
 		if kept := &v.holds[len(v.holds)-1]; h.GetKept() {
 			kept.Session, kept.keptFor = 0, h.GetSession()
@@ -138,6 +140,7 @@ func describeLock(i *dlmv1.LockInfo) string {
 			session: w.GetSession(), sequence: w.GetSequence(), holdMode: holdModeOf(w.GetMode(), w.GetWeight()),
 			together: int(w.GetTogether()), replaces: w.GetReplaces(),
 		})
+		v.waits[len(v.waits)-1].Selector = w.GetSelector()
 	}
 	return v.Describe()
 }

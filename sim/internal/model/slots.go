@@ -65,7 +65,7 @@ func (l *Log) beginStep() {
 func (l *Log) checkListedSlots(holds []*dlmv1.Hold) {
 	for _, x := range holds {
 		h, told := l.Lock(x.GetLock()).Hold(x.GetToken()), slotNumbers(x.GetSlots())
-		if h != nil && !slices.Equal(h.slots, told) {
+		if h != nil && (!slices.Equal(h.slots, told) || describeSlots(h.described) != describeSlots(x.GetSlots())) {
 			l.report.Fail("G1", "position %d: token %d is told the slots %v, but has %v",
 				l.Index, h.Token, told, h.slots)
 		}

@@ -54,6 +54,7 @@ type Events struct {
 	HoldJoined     Topic[Join]
 	Claimed        Topic[Hold] // an application begins to rely on a token
 	Downgrading    Topic[Downgrade]
+	MarkedClean    Topic[Hold] // one user leaves the named slots clean
 	WorkEnded      Topic[Outcome]
 	GuardBegan     Topic[*Hold] // work under engine.Guard
 	GuardEnded     Topic[*Hold] // with the same pointer
@@ -138,6 +139,7 @@ type Join struct {
 	Hold
 	Waited    bool
 	Unclaimed bool // the call that acquired the hold had given up
+	Selector  string
 }
 
 // Downgrade says that an application is about to make an exclusive hold shared.

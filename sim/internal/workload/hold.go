@@ -41,7 +41,7 @@ func acquireOf(op *spec.Op) *dlmv1.Acquire {
 	if op.Shared {
 		acquire.Mode = dlmv1.Mode_MODE_SHARED
 		acquire.Permits, acquire.Weight = op.Permits, op.Weight
-		acquire.Pool = op.Pool
+		acquire.Pool, acquire.Selector = op.Pool, op.Selector
 	}
 	return acquire
 }
@@ -105,7 +105,7 @@ func (h *hold) joined(waited bool) {
 	a, token := h.actor, h.token() // the mode may have changed in the same step
 	h.mode.Shared = a.client.Engine.Shared(h.session, token)
 	held, unclaimed := a.client.Hold(h.session, h.op.Lock, h.mode), !a.known.hasToken(token)
-	a.cluster.On.HoldJoined.Publish(observe.Join{Hold: held, Waited: waited, Unclaimed: unclaimed})
+	a.cluster.On.HoldJoined.Publish(observe.Join{Hold: held, Waited: waited, Unclaimed: unclaimed, Selector: h.op.Selector})
 	if unclaimed {
 		a.client.Claim(held)
 	}
@@ -174,6 +174,7 @@ func (h *hold) call(request *dlmv1.Request, done func(engine.Completion)) {
 
 // endWork follows the last step.
 func (h *hold) endWork() {
+	h.markSlots()
 	if h.op.Report {
 		h.reportExit()
 	}
@@ -183,6 +184,20 @@ func (h *hold) endWork() {
 		return
 	}
 	h.unlock()
+}
+
+func (h *hold) markSlots() {
+	if !h.op.Clean && !h.op.Disable {
+		return
+	}
+	e, session := h.actor.client.Engine, h.callSession()
+	if h.op.Clean {
+		e.MarkClean(session, h.token())
+		h.actor.cluster.On.MarkedClean.Publish(h.observed())
+	}
+	if h.op.Disable {
+		e.MarkDisabled(session, h.token(), "sim")
+	}
 }
 
 // reportExit reports that the work has ended. The release does not wait for it, and may overtake it.

@@ -47,6 +47,9 @@ func (a *actor) run(op *spec.Op) {
 
 // poolChange uses so few slots that holders, waiters and changes meet often.
 func poolChange(op *spec.Op) *dlmv1.ChangePool {
+	if op.Pools != nil {
+		return listedChange(op.Lock, op.Pools)
+	}
 	change, n := &dlmv1.ChangePool{Pool: op.Lock}, op.Which/10
 	switch op.Which % 10 {
 	case 0, 1, 2, 3:
@@ -57,6 +60,21 @@ func poolChange(op *spec.Op) *dlmv1.ChangePool {
 		change.Kind, change.Slot = dlmv1.ChangePool_KIND_ENABLE, n%4
 	default:
 		change.Kind = dlmv1.ChangePool_KIND_REMOVE
+	}
+	return change
+}
+
+func listedChange(pool string, c *spec.PoolChange) *dlmv1.ChangePool {
+	change := &dlmv1.ChangePool{
+		Pool: pool, Kind: dlmv1.ChangePool_KIND_DISABLE, Slots: c.Slots, Names: c.Names,
+		Prune: c.Prune, NameHeld: c.NameHeld, DryRun: c.DryRun,
+	}
+	if c.Enable {
+		change.Kind = dlmv1.ChangePool_KIND_ENABLE
+	}
+	for _, d := range c.Inventory {
+		change.Kind = dlmv1.ChangePool_KIND_APPLY
+		change.Inventory = append(change.Inventory, &dlmv1.ChangePool_Slot{Name: d.Name, Attributes: d.Attributes})
 	}
 	return change
 }

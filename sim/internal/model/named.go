@@ -1,0 +1,285 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// The model of named pools. It scans every waiter and slot, and shares no code with package inventory.
+// Simulated pools never use up their numbers, and pin none.
+
+// device is a named slot. The zero value is a vacant number.
+type device struct {
+	name, attributes string
+	clean            bool
+}
+
+func (d device) matches(selector string) bool {
+	value := map[string]string{"name": d.name}
+	for _, pair := range strings.Split(d.attributes, ",") {
+		key, text, _ := strings.Cut(pair, "=")
+		value[key] = text
+	}
+	for _, term := range strings.Split(selector, ",") {
+		if key, text, negated := strings.Cut(term, "!="); negated {
+			if value[key] == text {
+				return false
+			}
+		} else if key, text, _ := strings.Cut(term, "="); value[key] != text {
+			return false
+		}
+	}
+	return d.name != ""
+}
+
+// named accepts nil.
+func (p *poolState) named() bool { return p != nil && p.devices != nil }
+
+// numberOf returns -1 for an unknown name.
+func (p *poolState) numberOf(name string) int {
+	return slices.IndexFunc(p.devices, func(d device) bool { return d.name == name })
+}
+
+func (p *poolState) at(slot uint64) device {
+	if p == nil || slot >= uint64(len(p.devices)) {
+		return device{}
+	}
+	return p.devices[slot]
+}
+
+// matching lists the slots that a shared acquire accepts, in service or not.
+func (p *poolState) matching(m holdMode) (slots []uint64) {
+	for n := range min(p.size, m.Permits) {
+		if p.at(n).matches(m.Selector) {
+			slots = append(slots, n)
+		}
+	}
+	return slots
+}
+
+func (p *poolState) usable(m holdMode) []uint64 { return without(p.matching(m), p.disabled) }
+
+// claims lists the slots that a waiter keeps from younger ones. An exclusive waiter also claims a
+// number beyond the size, which only an exclusive holder can hand over.
+func (p *poolState) claims(m holdMode) (slots []uint64) {
+	if !m.shared {
+		for n := range p.size + 1 {
+			slots = append(slots, n)
+		}
+	} else if usable := p.usable(m); uint64(len(usable)) >= m.Weight {
+		slots = usable
+	}
+	return slots
+}
+
+func without(slots, others []uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(slots), func(n uint64) bool { return slices.Contains(others, n) })
+}
+
+// occupies lists the slots that a hold keeps from others.
+func (k *lockState) occupies(h *holdState) []uint64 {
+	if !h.shared && k.pool.named() {
+		return k.pool.claims(holdMode{})
+	}
+	return h.slots
+}
+
+// claimedBy lists the claims of some waiters, except for slots that are being handed over.
+func (k *lockState) claimedBy(waiters []*waiter) (slots []uint64) {
+	for _, w := range waiters {
+		slots = append(slots, k.pool.claims(w.holdMode)...)
+	}
+	return without(slots, k.handedSlots)
+}
+
+// heldUp reports whether older waiters keep an acquire from the lock.
+func (k *lockState) heldUp(m holdMode, older []*waiter) bool {
+	switch {
+	case !k.pool.named():
+		return len(older) > 0
+	case !m.shared:
+		return len(k.claimedBy(older)) > 0
+	}
+	free := slices.DeleteFunc(without(k.pool.usable(m), k.claimedBy(older)), k.taken)
+	return uint64(len(free)) < m.Weight
+}
+
+func (l *Log) stillActive(waiters []*waiter) []*waiter {
+	return slices.DeleteFunc(slices.Clone(waiters), func(w *waiter) bool { return !w.active(l.Now) })
+}
+
+// grantNamed checks the slots of a hold that is about to join a named pool, and marks them dirty.
+func (l *Log) grantNamed(k *lockState, h *holdState, older []*waiter) {
+	l.report.Checked("G7 claims")
+	if len(l.stillActive(older)) > 0 {
+		l.report.Checked("G7 passes a waiter")
+	}
+	if has := k.occupies(h); !slices.Equal(without(has, k.claimedBy(l.stillActive(older))), has) {
+		l.report.Fail("G7", "position %d: token %d gets the slots %v, one of which an older waiter claims", l.Index, h.Token, has)
+	}
+	free := slices.DeleteFunc(k.pool.usable(h.holdMode), k.taken)
+	if uint64(len(h.slots)) != h.Weight || len(without(h.slots, free)) > 0 {
+		l.report.Fail("G1", "position %d: token %d gets the slots %v, but needs %d of its free matches %v",
+			l.Index, h.Token, h.slots, h.Weight, free)
+	}
+	skipped := without(free, slices.Concat(h.slots, k.freeing, k.mayHaveClaimed(older)))
+	if len(skipped) > 0 && len(h.slots) > 0 && skipped[0] < slices.Max(h.slots) {
+		l.report.Fail("G6", "position %d: token %d gets the slots %v, although %d is free", l.Index, h.Token, h.slots, skipped[0])
+	}
+	if want := describeSlots(k.pool.describe(h.slots)); describeSlots(h.described) != want {
+		l.report.Fail("G6", "position %d: token %d is told of the devices %s, but has %s",
+			l.Index, h.Token, describeSlots(h.described), want)
+	}
+	if slices.ContainsFunc(h.slots, func(n uint64) bool { return k.pool.at(n).clean }) {
+		l.report.Checked("G6 clean slots")
+	}
+	k.pool, k.handedSlots = k.pool.marked(k.occupies(h), false), nil
+}
+
+// mayHaveClaimed is claimedBy, but allows for a Close that disables slots only after a grant.
+func (k *lockState) mayHaveClaimed(waiters []*waiter) []uint64 {
+	earlier := lockState{pool: k.pool.clone(), handedSlots: k.handedSlots}
+	earlier.pool.disabled = without(earlier.pool.disabled, k.freeing)
+	return earlier.claimedBy(waiters)
+}
+
+func (p *poolState) marked(slots []uint64, clean bool) *poolState {
+	next := p.clone()
+	for _, n := range slots {
+		if p.at(n).name != "" {
+			next.devices[n].clean = clean
+		}
+	}
+	return next
+}
+
+// markSlots applies the ending of a valid hold to its named slots.
+func (l *Log) markSlots(k *lockState, h *holdState, ending *dlmv1.Ending) {
+	if !k.pool.named() || !h.shared {
+		return
+	}
+	k.pool = k.pool.marked(h.slots, ending.GetClean() && !ending.IsLoss())
+	if ending.GetDisable() && l.Rights.allows(l.Rights.caller, verbFor(h.shared), k.Name) {
+		l.report.Checked("G1 disabled by the holder")
+		k.pool = k.pool.after(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Slots: h.slots})
+		if l.Session(h.Session).Ended {
+			k.freeing = append(k.freeing, h.slots...) // also if the hold is kept
+		}
+	}
+}
+
+func (p *poolState) describe(slots []uint64) (ranges []*dlmv1.SlotRange) {
+	for _, n := range slots {
+		d := p.at(n)
+		named := &dlmv1.NamedSlot{Name: d.name, Attributes: d.attributes, Dirty: !d.clean}
+		ranges = append(ranges, &dlmv1.SlotRange{First: n, Count: 1, Named: named})
+	}
+	return ranges
+}
+
+// describeSlots returns "" for slots without names.
+func describeSlots(ranges []*dlmv1.SlotRange) (text string) {
+	for _, r := range ranges {
+		if d := r.GetNamed(); d != nil {
+			text += fmt.Sprintf("[%d %s %s, dirty %v]", r.GetFirst(), d.GetName(), d.GetAttributes(), d.GetDirty())
+		}
+	}
+	return text
+}
+
+// recordedSlots returns the slots of a hold as the history has them.
+func (h *holdState) recordedSlots() (ranges []*dlmv1.SlotRange) {
+	if describeSlots(h.described) == "" {
+		return rangesOf(h.slots)
+	}
+	for _, r := range h.described {
+		r = proto.CloneOf(r)
+		r.Named.Attributes = ""
+		ranges = append(ranges, r)
+	}
+	return ranges
+}
+
+// applied returns the definition after a KIND_APPLY. p may be nil.
+func (p *poolState) applied(op *dlmv1.ChangePool) *poolState {
+	p = p.clone()
+	next := &poolState{devices: make([]device, len(p.devices))}
+	for _, s := range op.GetInventory() {
+		attributes := strings.Join(slices.Sorted(strings.SplitSeq(s.GetAttributes(), ",")), ",")
+		if n := p.numberOf(s.GetName()); n >= 0 {
+			next.devices[n] = device{s.GetName(), attributes, p.devices[n].clean}
+		} else {
+			next.devices = append(next.devices, device{s.GetName(), attributes, false})
+		}
+	}
+	next.size = uint64(len(next.devices))
+	next.disabled = slices.DeleteFunc(p.disabled, func(n uint64) bool { return next.at(n).name == "" })
+	return next
+}
+
+func (k *lockState) expectApply(op *dlmv1.ChangePool) dlmv1.Reason {
+	before, after := k.pool.clone(), k.pool.applied(op)
+	for n := range before.size {
+		existed := !before.named() || before.at(n).name != ""
+		if existed && after.at(n).name == "" && !op.GetPrune() {
+			return dlmv1.Reason_REASON_INVALID
+		}
+	}
+	inTheWay := func(h *holdState) bool {
+		if before.named() {
+			edited := func(n uint64) bool { return before.at(n).name != "" && before.at(n) != after.at(n) }
+			return slices.ContainsFunc(k.occupies(h), edited)
+		}
+		unnamed := h.shared && (len(h.slots) == 0 || slices.Max(h.slots) >= after.size)
+		return unnamed || h.Suspended.Permits > 0 || !op.GetNameHeld()
+	}
+	isUpgrade := func(w *waiter) bool { return w.replaces != 0 }
+	if slices.ContainsFunc(k.Holds, inTheWay) || slices.ContainsFunc(k.queue, isUpgrade) {
+		return dlmv1.Reason_REASON_IN_USE
+	}
+	return dlmv1.Reason_REASON_OK
+}
+
+// listed returns the slots that a change disables or enables, and whether they all exist.
+func (p *poolState) listed(op *dlmv1.ChangePool) (slots []uint64, exist bool) {
+	slots = slices.Clone(op.GetSlots())
+	for _, name := range op.GetNames() {
+		n := p.numberOf(name)
+		if n < 0 {
+			return nil, false
+		}
+		slots = append(slots, uint64(n))
+	}
+	if len(slots) == 0 {
+		slots = []uint64{op.GetSlot()}
+	}
+	return slots, !slices.ContainsFunc(slots, p.vacant)
+}
+
+func (p *poolState) vacant(slot uint64) bool { return p.named() && p.at(slot).name == "" }
+
+func usesNamedSlots(r *dlmv1.Request) bool {
+	endings := []*dlmv1.Ending{r.GetRelease().GetEnding(), r.GetClose().GetEnding()}
+	for _, h := range r.GetClose().GetHolds() {
+		endings = append(endings, h.GetEnding())
+	}
+	change := r.GetChangePool()
+	lists := len(change.GetInventory()) + len(change.GetSlots()) + len(change.GetNames())
+	marks := slices.ContainsFunc(endings, func(e *dlmv1.Ending) bool { return e.GetClean() || e.GetDisable() })
+	return lists > 0 || marks || r.GetAcquire().GetSelector() != ""
+}
+
+// Matches reports whether a hold's slots meet a selector. An unknown hold does.
+func (l *Log) Matches(lock string, token uint64, selector string) bool {
+	k := l.Lock(lock)
+	h := k.Hold(token)
+	if h == nil || selector == "" {
+		return true
+	}
+	return len(h.slots) > 0 && !slices.ContainsFunc(h.slots, func(n uint64) bool { return !k.pool.at(n).matches(selector) })
+}
