@@ -38,6 +38,7 @@ type wait struct {
 	lock    string
 	queue   *lockQueue
 	acquire *waitingAcquire
+	place   int  // in the queue of a named pool
 	clear   bool // nothing blocks it at this lock
 }
 

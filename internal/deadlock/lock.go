@@ -16,6 +16,7 @@ type Lock struct {
 type Pool struct {
 	Size     uint64
 	Disabled []uint64 // ascending
+	Named    bool
 }
 
 // Mode has the values of the API's enum.
@@ -48,4 +49,5 @@ type Waiter struct {
 	Weight, SlotsBelow  uint64
 	Since, WaitDeadline uint64
 	Replaces            uint64
+	Matches             []byte
 }

@@ -11,6 +11,7 @@ type lockMessage[H, W, P any] interface {
 type poolMessage[D any] interface {
 	comparable
 	GetSize() uint64
+	GetNamed() bool
 	GetDisabled() []D
 }
 
@@ -46,6 +47,7 @@ type waiterMessage[M any] interface {
 	GetSince() uint64
 	GetWaitDeadline() uint64
 	GetReplaces() uint64
+	GetMatches() []byte
 }
 
 // LockOf converts a *dlmv1.LockInfo. The compiler infers the type arguments.
@@ -67,7 +69,7 @@ func poolOf[P poolMessage[D], D slotMessage](info P) *Pool {
 	if info == none {
 		return nil
 	}
-	p := &Pool{Size: info.GetSize()}
+	p := &Pool{Size: info.GetSize(), Named: info.GetNamed()}
 	for _, d := range info.GetDisabled() {
 		p.Disabled = append(p.Disabled, d.GetSlot())
 	}
@@ -89,7 +91,7 @@ func holderOf[M ~int32, R rangeMessage](h holderMessage[M, R]) *Holder {
 func waiterOf[M ~int32](w waiterMessage[M]) *Waiter {
 	return &Waiter{
 		Session: w.GetSession(), Sequence: w.GetSequence(), Label: w.GetLabel(), Who: w.GetWho(),
-		Mode: Mode(w.GetMode()), Weight: w.GetWeight(), SlotsBelow: w.GetSlotsBelow(),
+		Mode: Mode(w.GetMode()), Weight: w.GetWeight(), SlotsBelow: w.GetSlotsBelow(), Matches: w.GetMatches(),
 		Since: w.GetSince(), WaitDeadline: w.GetWaitDeadline(), Replaces: w.GetReplaces(),
 	}
 }

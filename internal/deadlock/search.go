@@ -26,6 +26,8 @@ type lockQueue struct {
 	pinned, exclusive int
 	weight            uint64
 	upgraded          *pinnedHold // the hold that an upgrade waits to replace, or nil
+
+	named *claimQueue // nil unless it is a named pool
 }
 
 // pinnedHold is a hold that may be pinned.
@@ -57,6 +59,11 @@ func (g *Graph) search(rule func(*waitSearch, *pinnedHold), h horizon) *waitSear
 			s.free(a)
 		}
 	}
+	for _, q := range s.queues {
+		if q.Pool != nil && q.Pool.Named {
+			q.named = newClaimQueue(q)
+		}
+	}
 	s.changed = slices.Clone(s.queues)
 	for len(s.changed) > 0 {
 		q := s.changed[0]
@@ -86,7 +93,7 @@ func (s *waitSearch) addWaits(g *Graph) {
 }
 
 func (q *lockQueue) add(waiter *Waiter, a *waitingAcquire) *wait {
-	w := &wait{Waiter: waiter, lock: q.Name, queue: q, acquire: a}
+	w := &wait{Waiter: waiter, lock: q.Name, queue: q, acquire: a, place: len(q.waits)}
 	a.waits = append(a.waits, w)
 	a.blocked++
 	if w.Replaces != 0 { // a lock has one upgrade at most, which is served first
@@ -196,6 +203,9 @@ func (h *pinnedHold) unpin() {
 		q.pinned--
 		q.exclusive -= exclusiveCount(h.Mode)
 		q.weight -= h.Weight
+		if q.named != nil {
+			q.named.unpin(h)
+		}
 		q.search.changed = append(q.search.changed, q)
 	}
 }
@@ -225,6 +235,10 @@ func (q *lockQueue) conflicts(w *wait) bool {
 
 // serve frees the first waits. It stops at a stuck one, which no later one overtakes.
 func (q *lockQueue) serve() {
+	if q.named != nil {
+		q.named.serve()
+		return
+	}
 	for len(q.waits) > 0 {
 		w := q.waits[0]
 		if w.acquire.stuck && !w.clear && !q.conflicts(w) {
@@ -289,18 +303,32 @@ func (s *waitSearch) cycle() []block {
 func (a *waitingAcquire) block() block {
 	w := a.waits[slices.IndexFunc(a.waits, func(w *wait) bool { return !w.clear })]
 	q := w.queue
-	if !q.conflicts(w) {
-		return block{wait: w, by: q.waits[0], until: q.waits[0].acquire}
+	if ahead := q.waitInTheWay(w); ahead != nil {
+		return block{wait: w, by: ahead, until: ahead.acquire}
 	}
 	h := q.holds[slices.IndexFunc(q.holds, w.blockedBy)]
 	p := h.pins[slices.IndexFunc(h.pins, func(p *pin) bool { return !p.ended })]
 	return block{wait: w, by: h, token: h.Token, until: p.wait().acquire}
 }
 
+// waitInTheWay returns the earlier wait that blocks a wait, or nil if the pinned holds do.
+func (q *lockQueue) waitInTheWay(w *wait) *wait {
+	switch {
+	case q.named != nil:
+		return q.named.claimant(w)
+	case q.conflicts(w):
+		return nil
+	}
+	return q.waits[0]
+}
+
 // blockedBy reports whether a hold is one of those that conflict with a blocked wait.
 func (w *wait) blockedBy(h *pinnedHold) bool {
 	if h.left == 0 || w.upgrades(h) {
 		return false
+	}
+	if named := w.queue.named; named != nil {
+		return named.claims[w.place].Overlaps(slotsOf(h))
 	}
 	return !w.needsSlots() || w.usableOf(h) > 0
 }

@@ -61,6 +61,9 @@ func (n naiveSearch) pinned(lock string, h *Holder) bool {
 }
 
 func (n naiveSearch) blocked(l *Lock, i int) bool {
+	if l.Pool != nil {
+		return n.blockedByClaims(l, i)
+	}
 	w, taken := l.Waiters[i], uint64(0)
 	for j, other := range l.Waiters {
 		ahead := j != i && w.Replaces == 0 && (j < i || other.Replaces != 0)
@@ -139,6 +142,9 @@ func drawLocks(t *rapid.T) (locks []*Lock) {
 		if i > 0 && rarely("several locks") {
 			w := locks[i-1].Waiters[0]
 			l.Waiters = append(l.Waiters, w)
+		}
+		if l.Permits > 0 && rapid.Bool().Draw(t, "named") {
+			nameSlots(t, l)
 		}
 		locks = append(locks, l)
 	}

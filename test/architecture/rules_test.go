@@ -278,7 +278,7 @@ var rules = []rule{
 		pkg: "dlm/internal/slew", why: "what slewed timers mean for a deadline is arithmetic, for the shells and the simulator alike", pure: true,
 	},
 	{pkg: labels, why: "the client and the command line write labels in the forms that the deadlock search reads"},
-	{pkg: deadlock, why: "the search is a function of the locks that the client, dlm or the web page has read", ours: []string{labels}},
+	{pkg: deadlock, why: "the search is a function of the locks that the client, dlm or the web page has read", ours: []string{labels, named}},
 	{pkg: named, why: "the lock table, the client and the command line match selectors in one way", pure: true},
 	{
 		pkg: "dlm/core/internal/claims", why: "the queue rule of named pools knows neither sessions nor messages",
