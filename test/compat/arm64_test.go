@@ -21,7 +21,7 @@ func TestARM64(t *testing.T) {
 	}
 	amd, arm := static(t, "amd64", elf.EM_X86_64), static(t, "arm64", elf.EM_AARCH64)
 	t.Run("commands", func(t *testing.T) { script(t, serve(t, arm), arm, commands) })
-	t.Run("round trip", func(t *testing.T) { roundTrip(t, amd, arm) })
+	t.Run("round trip", func(t *testing.T) { roundTrip(t, "", amd, arm) })
 	t.Run("one server to arm64", func(t *testing.T) { moveServer(t, amd, arm) })
 	t.Run("one server to amd64", func(t *testing.T) { moveServer(t, arm, amd) })
 }

@@ -14,9 +14,6 @@ import (
 // compatibleWith has the releases that the flag accepts, by commit.
 var compatibleWith = map[string]string{"9d14d34": "0.7", "a2fdf17": "0.8", "b3d4a64": "0.9"}
 
-// hasOlderFormats reports whether the flag has anything to hold back for a release.
-func hasOlderFormats(release string) bool { return release == "0.7" }
-
 // changingCluster is real servers whose program and flags change between their starts.
 type changingCluster struct {
 	*rig.Cluster
@@ -106,9 +103,10 @@ func thereAndBack(t *testing.T, size int, release, old, today string) {
 	}
 	requireLimited := func(limited bool) {
 		t.Helper()
+		rejects := limited && release == "0.7"
 		for tries := 100; ; tries-- { // the leader may still have a member's earlier report
 			out := c.run(today, "dlm members; "+poolMaintenance)
-			if strings.Contains(out, "--compatible-with is set") == limited && strings.Contains(out, "rejected 1 waiter") == limited {
+			if strings.Contains(out, "--compatible-with is set") == limited && strings.Contains(out, "rejected 1 waiter") == rejects {
 				break
 			}
 			if tries == 0 {
@@ -120,7 +118,7 @@ func thereAndBack(t *testing.T, size int, release, old, today string) {
 	}
 
 	restartAll(today, "--compatible-with", release)
-	requireLimited(hasOlderFormats(release))
+	requireLimited(true)
 	if last := size - 1; last > 0 {
 		c.ok(c.Kill(last))
 		c.run(today, fmt.Sprintf(`until dlm members | grep %s | grep -q silent; do sleep 0.1; done`, c.Addresses[last]))
@@ -130,17 +128,13 @@ func thereAndBack(t *testing.T, size int, release, old, today string) {
 	restartAll(old)
 	restartAll(today)
 	requireLimited(false)
-	if log := c.Server(0).Log(); strings.Contains(log, "log entries has risen") != hasOlderFormats(release) {
-		t.Errorf("the format should have risen: %t\n%s", hasOlderFormats(release), log)
+	if log := c.Server(0).Log(); !strings.Contains(log, "log entries has risen") {
+		t.Errorf("the format should have risen:\n%s", log)
 	}
 	restartAll(today, "--compatible-with", release)
 	requireLimited(false)
-	warnings := 0
-	if hasOlderFormats(release) {
-		warnings = 1
-	}
-	if log := c.Server(0).Log(); strings.Count(log, "comes too late") != warnings {
-		t.Errorf("want %d warnings that the flag comes too late:\n%s", warnings, log)
+	if log := c.Server(0).Log(); strings.Count(log, "comes too late") != 1 {
+		t.Errorf("want one warning that the flag comes too late:\n%s", log)
 	}
 
 	holder.finish(t)

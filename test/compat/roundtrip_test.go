@@ -11,10 +11,10 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// roundTrip moves three members from one build to another and back, one by one and without
+// roundTrip moves three members from one build to another and back, one by one and with
 // --compatible-with. Each build's dlm holds a lock throughout, and the other's waits for it.
-func roundTrip(t *testing.T, first, second string) {
-	c := newMigration(t, first)
+func roundTrip(t *testing.T, release, first, second string) {
+	c := newMigration(t, release, first)
 	c.contend("first", first, second)
 	c.contend("second", second, first)
 	c.moveTo(second)
@@ -33,6 +33,7 @@ const snapshotBytes = 512 << 10
 type migration struct {
 	*changingCluster
 	dlm       string // the build that runs the operator's commands
+	release   string
 	admins    [3]string
 	locks     []*contendedLock
 	lastToken uint64
@@ -46,8 +47,8 @@ type contendedLock struct {
 	appended       string
 }
 
-func newMigration(t *testing.T, programs string) *migration {
-	c := &migration{changingCluster: prepareChangingCluster(t, 3, programs), dlm: programs}
+func newMigration(t *testing.T, release, programs string) *migration {
+	c := &migration{changingCluster: prepareChangingCluster(t, 3, programs), dlm: programs, release: release}
 	for member := range c.admins {
 		c.admins[member] = freeAddress(t)
 		c.start(member)
@@ -57,7 +58,7 @@ func newMigration(t *testing.T, programs string) *migration {
 }
 
 func (c *migration) start(member int) rig.Serving {
-	c.flags = []string{"--admin", c.admins[member], "--snapshot-bytes", strconv.Itoa(snapshotBytes)}
+	c.flags = []string{"--admin", c.admins[member], "--snapshot-bytes", strconv.Itoa(snapshotBytes), "--compatible-with", c.release}
 	c.ok(c.Start(member))
 	serving, err := c.Server(member).Ready(c.t.Context())
 	c.ok(err)

@@ -61,6 +61,9 @@ func (q quote) isIn(text string) bool {
 // changing stands for groups whose members come and go: their seeds lie between those of three and of five servers.
 const changing = 4
 
+// namedSlots stands for the seeds whose pools have inventories: "Servers: named-slots".
+const namedSlots = 9
+
 // selfTest is a test that must fail.
 type selfTest struct {
 	pkg, name string
@@ -148,8 +151,10 @@ func (m *mutant) parseHeader(header string) error {
 		m.servers = int(servers[0] - '0')
 	case "changing":
 		m.servers = changing
+	case "named-slots":
+		m.servers = namedSlots
 	default:
-		return fmt.Errorf("servers %q: want 3, 5 or changing", servers)
+		return fmt.Errorf("servers %q: want 3, 5, changing or named-slots", servers)
 	}
 	if test, ok := strings.CutPrefix(killers, "test "); ok {
 		pkg, name, ok := strings.Cut(test, " ")
