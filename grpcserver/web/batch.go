@@ -43,6 +43,8 @@ type requestIn struct {
 
 	Also []string `json:"also" doc:"For acquire: up to 255 additional locks to acquire with the same options. Either all are granted or none is. It needs the feature batch_also."`
 
+	Selector *string `json:"selector" doc:"For acquire: take only the named slots that match. It implies pool and mode shared, and needs the feature named_slots."`
+
 	endingIn
 	Holds []closedHoldIn `json:"holds" doc:"For close: how single holds end. List lost holds here instead of setting end, which also covers grants that the caller has not seen, and would record them as losses."`
 
@@ -73,6 +75,8 @@ type outcome struct {
 	DriftPPM   uint64 `json:"drift_ppm,omitempty" doc:"For renew: the assumed difference in clock rates, in parts per million."`
 
 	Also []alsoOut `json:"also,omitempty" doc:"For acquire: the additional locks, in the order of the request. With too_old, this and token name the holds that remain of a grant; release them."`
+
+	Named []namedSlot `json:"named_slots,omitempty" doc:"In a named pool, the description of each of the slots."`
 }
 
 type batchOut struct {
@@ -95,7 +99,31 @@ func (h *Handler) batch(c *call, in *batchIn) (*batchOut, error) {
 	}
 	defer m.leave(c)
 	results, err := m.submit(c, in.Requests, requests)
+	postponeLarge(results)
 	return &batchOut{Mailbox: m.id, Leader: h.process(), Results: results}, err
+}
+
+// postponeLarge bounds the named slots in a response. Each of its results can describe a whole pool.
+func postponeLarge(results []outcome) {
+	const enough = 1 << 20
+	const why = "the acquire was granted, but the response has no space for its slots; send it again"
+	total := 0
+	for i := range results {
+		bytes := results[i].namedBytes()
+		if bytes > 0 && total >= enough {
+			reason := word(dlmv1.Reason_REASON_UNAVAILABLE)
+			results[i] = outcome{Status: http.StatusServiceUnavailable, Reason: reason, Message: why}
+		}
+		total += bytes
+	}
+}
+
+func (o *outcome) namedBytes() int {
+	bytes := namedBytes(o.Named)
+	for _, x := range o.Also {
+		bytes += namedBytes(x.Named)
+	}
+	return bytes
 }
 
 func checkClient(id string) error {
@@ -179,10 +207,13 @@ func (in *requestIn) operation() (*dlmv1.Request, error) {
 	switch in.Op {
 	case "acquire":
 		op := &dlmv1.Acquire{
-			Lock: in.Lock, Also: in.Also, Mode: dlmv1.Mode(in.Mode), Value: []byte(in.Value),
+			Lock: in.Lock, Also: in.Also, Mode: in.Mode.message(), Value: []byte(in.Value),
 			Permits: uint64(in.Permits), Pool: in.Pool, Weight: uint64(in.Weight),
 			HoldLimitNanos: uint64(in.HoldLimit), LockDelayNanos: uint64(in.LockDelay),
 			MinHoldNanos: uint64(in.AtLeast),
+		}
+		if err := addSelector(op, in.Selector, in.Mode); err != nil {
+			return nil, err
 		}
 		op.Several = op.Mode == dlmv1.Mode_MODE_SHARED
 		if in.Wait != nil {
@@ -227,6 +258,7 @@ func outcomeOf(op string, a *dlmv1.Answer, driftPPM uint64) outcome {
 		out.Token, out.LimitMS = a.GetToken(), until(a.GetHoldDeadline())
 		out.DeadlineMS = deadlineMS(a.GetHoldDeadline())
 		out.Slots = dlmv1.SlotNumbers(a.GetSlots())
+		out.Named = namedSlotsOf(a.GetSlots())
 	case "append":
 		out.Offset = a.GetOffset()
 	case "renew":
@@ -250,7 +282,7 @@ func (o outcome) withAlso(acquire lockNames, holds []*dlmv1.Hold) outcome {
 		o = outcome{Status: http.StatusConflict, Reason: word(dlmv1.Reason_REASON_TOO_OLD), Message: why, Token: o.Token}
 	}
 	if len(o.Slots)*len(holds) > maxSlots {
-		o.Slots = nil
+		o.Slots, o.Named = nil, nil
 	}
 	for _, h := range holds {
 		switch {

@@ -85,6 +85,9 @@ func inWords(err error, b []byte, in any) string {
 		if len(names) == 0 {
 			return text + "; this endpoint takes no fields"
 		}
+		if _, isApply := in.(*applyIn); isApply {
+			names = append(names, "and in a slot name, attributes, number")
+		}
 		return text + "; valid fields are " + strings.Join(names, ", ")
 	}
 	if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
@@ -190,12 +193,24 @@ func shown(b []byte) string {
 // mode is exclusive or shared.
 type mode dlmv1.Mode
 
+// modeExclusive is an explicit "exclusive". Unlike the default, it contradicts a selector.
+const modeExclusive mode = -1
+
+func (m mode) message() dlmv1.Mode {
+	if m == modeExclusive {
+		return dlmv1.Mode_MODE_EXCLUSIVE
+	}
+	return dlmv1.Mode(m)
+}
+
 func (m *mode) UnmarshalJSON(b []byte) error {
 	if isNull(b) {
 		return nil
 	}
 	switch text := strings.ToLower(unquoted(b)); text {
-	case "exclusive", "":
+	case "exclusive":
+		*m = modeExclusive
+	case "":
 		*m = mode(dlmv1.Mode_MODE_EXCLUSIVE)
 	case "shared":
 		*m = mode(dlmv1.Mode_MODE_SHARED)

@@ -18,7 +18,7 @@ func plainBatch(out any) []byte {
 	b = append(b, `","results":[`...)
 	for i := range batch.Results {
 		o := &batch.Results[i]
-		if o.Status > http.StatusAccepted || len(o.Slots)+len(o.Lost)+len(o.Also) > 0 {
+		if o.Status > http.StatusAccepted || len(o.Slots)+len(o.Named)+len(o.Lost)+len(o.Also) > 0 {
 			return nil
 		}
 		if i > 0 {

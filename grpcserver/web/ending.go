@@ -13,6 +13,10 @@ type endingIn struct {
 	End        string  `json:"end" doc:"For release and close: finished (default), or why the holder gave the lock up: lease, hold_limit or aborted. That is recorded as a loss, and the lock-delay applies."`
 	Keep       span    `json:"keep" doc:"For release: keep the finished hold's lock until this long after the grant."`
 	ExitStatus *number `json:"exit_status" doc:"For release: the exit status of the work, for the history."`
+
+	Clean   bool   `json:"clean" doc:"For release: the next holder need not clean the named slots up. It has no effect on a hold that is given up. It needs the feature named_slots."`
+	Disable bool   `json:"disable" doc:"For release: disable the named slots before any waiter gets them. It needs the feature named_slots."`
+	Why     string `json:"why" doc:"With disable: an explanation of up to 256 bytes."`
 }
 
 // closedHoldIn is the ending of one hold of a session that is closed.
@@ -38,7 +42,7 @@ func (in *endingIn) ending() (*dlmv1.Ending, error) {
 	if !known {
 		return nil, invalid("end must be finished, lease, hold_limit or aborted, not %.40q", in.End)
 	}
-	ending := &dlmv1.Ending{Kind: kind, KeepNanos: uint64(in.Keep)}
+	ending := &dlmv1.Ending{Kind: kind, KeepNanos: uint64(in.Keep), Clean: in.Clean, Disable: in.Disable, Why: in.Why}
 	if in.ExitStatus != nil {
 		if *in.ExitStatus > math.MaxUint32 {
 			return nil, invalid("exit_status must be at most %d, not %d", uint32(math.MaxUint32), *in.ExitStatus)
@@ -63,6 +67,9 @@ func (in *endingIn) close(holds []closedHoldIn) (*dlmv1.Request, error) {
 	others, err := in.ending()
 	if err != nil {
 		return nil, err
+	}
+	if others.MarksSlots() { // it would also mark grants that the caller has not seen
+		return nil, invalid("a close takes clean, disable and why only for the tokens in holds")
 	}
 	op := &dlmv1.Close{Ending: others}
 	for _, h := range holds {

@@ -10,7 +10,7 @@ type waitExplanation struct {
 
 type obstacle struct {
 	Lock              string  `json:"lock" doc:"Lock name."`
-	Behind            *party  `json:"behind,omitempty" doc:"The lock's next waiter, if that is another one. Nobody passes it."`
+	Behind            *party  `json:"behind,omitempty" doc:"The lock's next waiter, if that is another one. Nobody passes it. In a named pool, the oldest earlier waiter that claims a slot which this one needs."`
 	OnlyBehind        bool    `json:"only_behind,omitempty" doc:"True if this waiter could have the lock if it were next, so that the holders are only in the way of that one."`
 	Holders           []party `json:"holders" doc:"The three oldest holds that are in the way of this waiter or the next one, without values and slots. They may be revoked or kept."`
 	UnlistedHolders   uint64  `json:"unlisted_holders,omitempty" doc:"Number of further holds that are in the way."`

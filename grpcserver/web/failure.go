@@ -33,6 +33,8 @@ type failure struct {
 	Also    []alsoOut `json:"also,omitempty" doc:"For already_held, the session's holds of the locks in also."`
 	kind    dlmv1.Reason
 
+	Named []namedSlot `json:"named_slots,omitempty" doc:"In a named pool, the description of each of the slots."`
+
 	ExpiredUnused bool `json:"expired_unused,omitempty" doc:"For forbidden, the leader has confirmed that the JWT has expired, or has a former audience or issuer, and that no session uses it. A session that last used this token has ended."`
 }
 

@@ -55,6 +55,9 @@ type party struct {
 	Upgrade     bool     `json:"upgrade,omitempty" doc:"True if the waiter upgrades its shared hold. It is served first."`
 	Together    uint64   `json:"together,omitempty" doc:"Number of locks that the waiter acquires at once, if more than one."`
 
+	Named    []namedSlot `json:"named_slots,omitempty" doc:"In a named pool, the description of each of the slots."`
+	Selector string      `json:"selector,omitempty" doc:"Waiter's selector, if it has one."`
+
 	BlockedBy *waitExplanation `json:"blocked_by,omitempty" doc:"Why the waiter waits. A single lock has it for its first 100 waiters and an upgrade, a session for its waits, and the overview and readable lists for each lock's next waiter."`
 
 	Found         bool     `json:"found,omitempty" doc:"In a search for locks: true if this holder or waiter matches find."`
@@ -85,6 +88,7 @@ func holderOf(x *dlmv1.Holder, stamp uint64) party {
 		Session: x.GetSession(), Label: x.GetLabel(), Client: x.GetWho(), Mode: modeName(x.GetMode()), Weight: x.GetWeight(), Token: x.GetToken(),
 		AgeSecs: secs(x.GetGranted(), stamp), LeftSecs: secs(stamp, until), Revoked: x.GetRevoked(), Slots: dlmv1.SlotNumbers(x.GetSlots()),
 	}
+	p.Named = namedSlotsOf(x.GetSlots())
 	p.Kept, p.Expired = x.GetKept(), x.GetExpired()
 	if x.ExitStatus != nil {
 		p.ExitStatus = new(int64(x.GetExitStatus()))
@@ -104,7 +108,8 @@ func waiterOf(x *dlmv1.Waiter, stamp uint64) party {
 	return party{
 		Session: x.GetSession(), Label: x.GetLabel(), Client: x.GetWho(), Mode: modeName(x.GetMode()), Weight: x.GetWeight(),
 		AgeSecs: secs(x.GetSince(), stamp), TimeoutSecs: secs(stamp, x.GetWaitDeadline()), SlotsBelow: x.GetSlotsBelow(),
-		Upgrade: x.GetReplaces() != 0, Together: x.GetTogether(),
+		Selector: x.GetSelector(),
+		Upgrade:  x.GetReplaces() != 0, Together: x.GetTogether(),
 	}
 }
 
@@ -213,7 +218,7 @@ type statusOut struct {
 	LastToken uint64 `json:"last_token" doc:"Highest fencing token granted so far."`
 	Caller    string `json:"caller,omitempty" doc:"Name under which the caller is authenticated."`
 
-	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover, upgrade_wait, batch, endings, batch_also, batch_delete and pools. Servers that lack this field have none of them."`
+	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover, upgrade_wait, batch, endings, batch_also, batch_delete, pools and named_slots. Servers that lack this field have none of them."`
 }
 
 func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {

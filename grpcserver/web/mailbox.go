@@ -30,7 +30,8 @@ const (
 	// silenceGrace is the same for a client whose last request ended normally.
 	silenceGrace = 10 * time.Second
 	// maxUncollected bounds the results that a mailbox keeps for a client that does not poll. Here
-	// and in a poll's response, a result counts once for each of its locks.
+	// and in a poll's response, a result counts once for each of its locks, and for each KiB of its
+	// named slots.
 	maxUncollected = 16 << 10
 )
 
@@ -106,7 +107,7 @@ type lateResult struct {
 	lateOutcome
 }
 
-func (r *lateResult) locks() int { return 1 + len(r.Result.Also) }
+func (r *lateResult) locks() int { return 1 + len(r.Result.Also) + r.Result.namedBytes()/1024 }
 
 // mailboxes holds the mailbox of each client. The server's limit on streams bounds it.
 type mailboxes struct {
@@ -428,7 +429,7 @@ func (m *mailbox) take(after uint64) (out *pollOut, arrival <-chan struct{}) {
 	locks := 0
 	for _, r := range m.late {
 		locks += r.locks()
-		if locks > maxBatch { // never for the first result: an acquire has at most that many
+		if locks > maxBatch && len(out.Results) > 0 {
 			break
 		}
 		delete(m.untold, r.id)

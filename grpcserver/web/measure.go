@@ -24,6 +24,9 @@ var listLimits = []listLimit{
 	{"sequences", maxAwaited, dlmv1.NumberFootprint},
 	{"holds", dlmv1.MaxCloseHolds, dlmv1.MessageFootprint},
 	{"also", 255, dlmv1.StringFootprint},
+	{"inventory", dlmv1.MaxPoolSlots, dlmv1.MessageFootprint},
+	{"slots", dlmv1.MaxPoolSlots, dlmv1.NumberFootprint},
+	{"names", dlmv1.MaxPoolSlots, dlmv1.StringFootprint},
 }
 
 var (

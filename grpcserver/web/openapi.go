@@ -109,6 +109,8 @@ func (named schemas) of(t reflect.Type, inResponse bool) object {
 	case reflect.TypeFor[span]():
 		named["Duration"] = object{"type": []string{"number", "string"}, "description": "A number of seconds, or a string such as 1m30s."}
 		return reference("Duration")
+	case reflect.TypeFor[attributes](), reflect.TypeFor[attributesIn]():
+		return object{"type": "object", "additionalProperties": object{"type": "string"}}
 	case reflect.TypeFor[mode]():
 		return object{"type": "string", "enum": []string{"exclusive", "shared"}}
 	}

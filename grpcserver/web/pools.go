@@ -1,14 +1,16 @@
 package web
 
 import (
+	"slices"
+
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/internal/holdend"
 )
 
 type poolInfo struct {
 	Pool      string         `json:"pool" doc:"Pool name, which is also the name of its lock."`
-	Size      uint64         `json:"size" doc:"Number of slots, including disabled ones."`
-	InService uint64         `json:"in_service" doc:"Number of slots below the size that are not disabled."`
+	Size      uint64         `json:"size" doc:"Number of slots, including disabled ones and vacant numbers."`
+	InService uint64         `json:"in_service" doc:"Number of slots below the size that are neither disabled nor vacant."`
 	Taken     uint64         `json:"taken" doc:"Number of slots that have a holder, also a revoked or kept one."`
 	Held      []uint64       `json:"held" doc:"Those slots, in ascending order. Empty if holds from before the definition take more than 1024."`
 	Draining  uint64         `json:"draining" doc:"Number of slots that are out of service, but still have a holder."`
@@ -18,6 +20,10 @@ type poolInfo struct {
 
 	MissingSlots uint64 `json:"missing_slots,omitempty" doc:"Number of slots that the next waiter needs beyond those in service for it."`
 	Blocked      bool   `json:"blocked,omitempty" doc:"True if slots are free, but none is granted because of missing_slots."`
+
+	Named     bool        `json:"named,omitempty" doc:"True if the pool has an inventory. It is then never blocked."`
+	Inventory []namedSlot `json:"inventory,omitempty" doc:"The named slots, in ascending order. Absent within a lock and in the overview."`
+	Vacant    []uint64    `json:"vacant,omitempty" doc:"In a named pool, the numbers below the size that have no slot."`
 }
 
 type disabledSlot struct {
@@ -38,6 +44,7 @@ func poolOf(p *dlmv1.PoolInfo) *poolInfo {
 		Draining: p.GetDraining(), Waiters: p.GetWaiters(), Exclusive: p.GetExclusive(),
 		Held: append([]uint64{}, dlmv1.SlotNumbers(p.GetHeld())...), Disabled: []disabledSlot{},
 		MissingSlots: p.GetMissingSlots(), Blocked: p.Blocked(),
+		Named: p.GetNamed(), Inventory: namedSlotsOf(p.GetInventory()), Vacant: dlmv1.SlotNumbers(p.GetVacant()),
 	}
 	for _, d := range p.GetDisabled() {
 		v.Disabled = append(v.Disabled, disabledSlot{
@@ -58,7 +65,7 @@ const pageSlots = 16_000
 
 type poolsIn struct {
 	pageIn
-	Find string `json:"find" doc:"Return only pools with this text in their name."`
+	Find string `json:"find" doc:"Return only pools with this text in their name or in a slot's name."`
 }
 
 func (h *Handler) pools(c *call, in *poolsIn) (*poolsOut, error) {
@@ -74,7 +81,7 @@ func (h *Handler) pools(c *call, in *poolsIn) (*poolsOut, error) {
 				return 0, false, nil
 			}
 			list.After = p.GetPool()
-			if contains(p.GetPool(), in.Find) {
+			if poolContains(p, in.Find) {
 				found = append(found, p)
 			}
 		}
@@ -93,13 +100,18 @@ func (h *Handler) pools(c *call, in *poolsIn) (*poolsOut, error) {
 	return out, nil
 }
 
+func poolContains(p *dlmv1.PoolInfo, text string) bool {
+	inName := func(r *dlmv1.SlotRange) bool { return contains(r.GetNamed().GetName(), text) }
+	return contains(p.GetPool(), text) || slices.ContainsFunc(p.GetInventory(), inName)
+}
+
 // poolPage converts as many pools as pageSlots allows.
 func poolPage(pools []*dlmv1.PoolInfo) []*poolInfo {
 	page, slots := []*poolInfo{}, 0
 	for _, p := range pools {
 		info := poolOf(p)
 		page = append(page, info)
-		slots += len(info.Held)
+		slots += len(info.Held) + len(info.Vacant) + len(info.Inventory)
 		if slots >= pageSlots {
 			break
 		}
@@ -130,7 +142,9 @@ type setPoolIn struct {
 }
 
 type slotIn struct {
-	Slot *number `json:"slot" required:"true" doc:"Slot number, from 0 to 999. It may lie beyond the size."`
+	Slot  *number   `json:"slot" doc:"Slot number, from 0 to 999. Unless the pool is named, it may lie beyond the size. Required without slots and names."`
+	Slots []*number `json:"slots" doc:"Instead of slot: the numbers of several slots, which all change at once. It needs the feature named_slots."`
+	Names []string  `json:"names" doc:"Like slots, and in addition to them, by name."`
 	poolChangeIn
 }
 
@@ -164,10 +178,21 @@ func (h *Handler) removePool(c *call, in *poolChangeIn) (*poolChangeOut, error) 
 }
 
 func (h *Handler) changeSlot(c *call, in *slotIn, op *dlmv1.ChangePool) (*poolChangeOut, error) {
-	if in.Slot == nil {
-		return nil, invalid("slot is required; the first slot is 0")
+	op.Names = in.Names
+	for _, n := range in.Slots {
+		if n == nil {
+			return nil, invalid("slots must have only numbers, not null")
+		}
+		op.Slots = append(op.Slots, uint64(*n))
 	}
-	op.Slot = uint64(*in.Slot)
+	switch {
+	case in.Slot == nil && !op.ListsSlots():
+		return nil, invalid("slot is required, unless slots or names lists some; the first slot is 0")
+	case in.Slot != nil && op.ListsSlots():
+		return nil, invalid("slot cannot be combined with slots or names")
+	case in.Slot != nil:
+		op.Slot = uint64(*in.Slot)
+	}
 	return h.changePool(c, in.By, op)
 }
 

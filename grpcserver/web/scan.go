@@ -46,6 +46,11 @@ func (in *requestIn) field(name []byte) any {
 		return &in.Permits
 	case "pool":
 		return &in.Pool
+	case "selector":
+		in.Selector = new(string)
+		return in.Selector
+	case "clean":
+		return &in.Clean
 	case "weight":
 		return &in.Weight
 	case "hold_limit":

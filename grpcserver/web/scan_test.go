@@ -12,6 +12,7 @@ var plainBodies = []string{
 	`{"client": "c", "requests": [{"op":"append","token":"7","file":"f","base64":"eA=="}, {"op":""}], "awaited": []}` + "\n",
 	`{"client":"c","mailbox":"m","after":0,"poll":20}`,
 	`{"requests":[{"pool":true,"weight":2},{"pool": true}]}`,
+	`{"requests":[{"selector":"a=b"},{"selector":""},{"clean":true}]}`,
 }
 
 // scanBoth reports whether the scanner accepts a batch or a poll, which encoding/json must then read alike.

@@ -253,9 +253,14 @@ const giveBackTime = 10 * time.Second
 
 // close ends a session and with it all that it has.
 func (h *Handler) close(c context.Context, s session) error {
+	return h.sendClose(c, s, closeRequest())
+}
+
+// sendClose sends a Close, even if the caller has gone.
+func (h *Handler) sendClose(c context.Context, s session, r *dlmv1.Request) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c), giveBackTime)
 	defer cancel()
-	_, _, err := h.send(ctx, s, closeRequest())
+	_, _, err := h.send(ctx, s, r)
 	return err
 }
 

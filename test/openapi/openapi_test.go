@@ -175,6 +175,13 @@ func TestOpenAPI(t *testing.T) {
 	d.call(409, "removePool", "ml/gpus", object{})
 	d.call(200, "removePool", "missing", object{})
 
+	phones := []object{{"name": "pixel", "attributes": object{"os": "android"}}, {"name": "iphone", "number": 2}}
+	d.call(200, "applyInventory", "phones", object{"inventory": phones})
+	d.call(200, "disableSlot", "phones", object{"names": []string{"iphone"}, "slots": []int{2}})
+	d.call(200, "acquireLock", "phones", object{"selector": "os=android", "ttl": 3600})
+	d.call(200, "getPool", "phones", nil)
+	d.call(200, "applyInventory", "phones", object{"inventory": phones[:1], "prune": true})
+
 	batched := d.call(200, "openSession", "", object{"ttl": 3600})["session"]
 	client := object{"client": "0123456789abcdef"}
 	mailbox := d.call(200, "sendBatch", "", with(client, object{"requests": []object{

@@ -11,7 +11,7 @@ var poolGauges = []struct {
 	desc  *prometheus.Desc
 	value func(*dlmv1.PoolInfo) uint64
 }{
-	{poolDesc("dlm_pool_slots", "The pool's size."), (*dlmv1.PoolInfo).GetSize},
+	{poolDesc("dlm_pool_slots", "The pool's size, or the number of its named slots."), poolSlots},
 	{poolDesc("dlm_pool_held_slots", "Slots that have a holder, including draining ones."), (*dlmv1.PoolInfo).GetTaken},
 	{poolDesc("dlm_pool_disabled_slots", "Disabled slots below the pool's size."), disabledSlots},
 	{poolDesc("dlm_pool_waiters", "Acquires that wait for the pool."), (*dlmv1.PoolInfo).GetWaiters},
@@ -22,7 +22,16 @@ func poolDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help+" Only on the leader.", []string{"pool"}, nil)
 }
 
-func disabledSlots(p *dlmv1.PoolInfo) uint64 { return p.GetSize() - p.GetInService() }
+// poolSlots leaves out vacant numbers, which would otherwise count as disabled for ever.
+func poolSlots(p *dlmv1.PoolInfo) uint64 {
+	slots := p.GetSize()
+	for _, r := range p.GetVacant() {
+		slots -= r.GetCount()
+	}
+	return slots
+}
+
+func disabledSlots(p *dlmv1.PoolInfo) uint64 { return poolSlots(p) - p.GetInService() }
 
 func poolBlocked(p *dlmv1.PoolInfo) uint64 {
 	if p.Blocked() {
