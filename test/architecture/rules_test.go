@@ -369,6 +369,10 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/dlm/internal/config", why: "it reads and merges settings, and knows no subcommands or connections",
+		ours: []string{"dlm/cmd/dlm/internal/yamlfile"}, theirs: []string{"go.yaml.in/yaml/v3"},
+	},
+	{
+		pkg: "dlm/cmd/dlm/internal/yamlfile", why: "it reads YAML, and knows no file's keys",
 		theirs: []string{"go.yaml.in/yaml/v3"},
 	},
 	{

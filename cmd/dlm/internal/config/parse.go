@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"go.yaml.in/yaml/v3"
+
+	"dlm/cmd/dlm/internal/yamlfile"
 )
 
 // The keys at the top of a file.
@@ -33,23 +35,20 @@ type parser struct {
 func (p parser) source(n *yaml.Node) string { return fmt.Sprintf("%s:%d", p.path, n.Line) }
 
 func (p parser) errorf(n *yaml.Node, format string, args ...any) error {
-	return fmt.Errorf("%s: %s", p.source(n), fmt.Sprintf(format, args...))
+	return yamlfile.File(p.path).Errorf(n, format, args...)
+}
+
+func (p parser) eachEntry(n *yaml.Node, visit func(key, value *yaml.Node) error) error {
+	return yamlfile.File(p.path).EachEntry(n, visit)
 }
 
 func (r Reader) parse(path string, data []byte) (File, error) {
 	p, f := parser{r, path}, File{Path: path, Clusters: map[string]Values{}}
-	text := plainText(data)
-	all, err := documents(text)
-	switch {
-	case err != nil:
-		line, problem := syntaxError(text, err)
-		return f, fmt.Errorf("%s:%d: %s", path, line, problem)
-	case len(all) == 0:
-		return f, nil
-	case len(all) > 1:
-		return f, p.errorf(all[1], "a second YAML document starts here; remove the --- before it")
+	top, err := yamlfile.File(path).Parse(data)
+	if top == nil {
+		return f, err
 	}
-	err = p.eachEntry(all[0], func(key, value *yaml.Node) (err error) {
+	err = p.eachEntry(top, func(key, value *yaml.Node) (err error) {
 		switch Key(key.Value) {
 		case keyDefault:
 			f.Default, err = p.name(keyDefault, value)
@@ -62,27 +61,13 @@ func (r Reader) parse(path string, data []byte) (File, error) {
 				return err
 			})
 		default:
-			if !onlyDefinesAnchors(key, value) {
+			if !yamlfile.OnlyDefinesAnchors(key, value) {
 				err = p.errorf(key, "%s", unknownKey(key.Value, []Key{keyDefault, keyClusters}))
 			}
 		}
 		return err
 	})
 	return f, err
-}
-
-// eachEntry visits a mapping, and refuses a repeated key. visit must refuse a key that is unsafe to quote.
-func (p parser) eachEntry(n *yaml.Node, visit func(key, value *yaml.Node) error) error {
-	if isNull(n) {
-		return nil
-	}
-	if n.Kind == yaml.SequenceNode {
-		return p.errorf(n, `expected "KEY: VALUE", not a list`)
-	}
-	if n.Kind != yaml.MappingNode {
-		return p.errorf(n, expectedEntry)
-	}
-	return merger{p, visit, map[string]bool{}, map[*yaml.Node]bool{}}.walk(n)
 }
 
 func (p parser) name(k Key, n *yaml.Node) (Value, error) {
@@ -128,7 +113,7 @@ func (p parser) scalar(k Key, n *yaml.Node) (Value, error) {
 	switch {
 	case n.Kind != yaml.ScalarNode:
 		return Value{}, p.errorf(n, "%s takes a single value", k)
-	case isNull(n) || text == "":
+	case yamlfile.IsNull(n) || text == "":
 		return Value{}, p.errorf(n, "%s is empty; give it a value, or remove the line", k)
 	case strings.Trim(text, "“”„‘’‚«»") != text:
 		return Value{}, p.errorf(n, `%s has typographic quotes; remove them, or use "`, k)
@@ -142,8 +127,8 @@ func (p parser) scalar(k Key, n *yaml.Node) (Value, error) {
 func (p parser) servers(n *yaml.Node) (Value, error) {
 	const form = "server takes HOST:PORT addresses, separated by commas"
 	var listed []*yaml.Node
-	for _, item := range items(n) {
-		listed = append(listed, items(item)...) // it may be the alias of another list
+	for _, item := range yamlfile.Items(n) {
+		listed = append(listed, yamlfile.Items(item)...) // it may be the alias of another list
 	}
 	var all []string
 	for _, item := range listed {

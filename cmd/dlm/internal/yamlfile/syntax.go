@@ -1,10 +1,11 @@
-package config
+package yamlfile
 
 import (
 	"errors"
 	"io"
 	"regexp"
 	"slices"
+	"sort"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -22,11 +23,12 @@ func documents(text string) (all []*yaml.Node, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, slices.DeleteFunc(document.Content, isNull)...)
+		all = append(all, slices.DeleteFunc(document.Content, IsNull)...)
 	}
 }
 
-func isNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
+// IsNull reports whether a node is empty, "null" or "~".
+func IsNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
 
 var (
 	parserPrefix  = regexp.MustCompile(`^yaml: (line \d+: )?`)
@@ -39,11 +41,7 @@ var (
 // enclosing block, or missing. The line after the longest beginning that parses is more exact.
 func syntaxError(text string, err error) (line int, problem string) {
 	lines := slices.Collect(strings.Lines(text))
-	for line = len(lines); line > 1; line-- {
-		if _, err := documents(strings.Join(lines[:line-1], "")); err == nil {
-			break
-		}
-	}
+	line = firstBadLine(lines, err)
 	// A line without its colon parses as a text, and only the next line fails.
 	if line > 1 && !keyAndValue.MatchString(lines[line-2]) && !endOfList.MatchString(lines[line-2]) {
 		line--
@@ -58,6 +56,27 @@ func syntaxError(text string, err error) (line int, problem string) {
 	}
 	problem = parserPrefix.ReplaceAllString(err.Error(), "")
 	return line, "invalid YAML (" + problem + "); check the indentation and the quotes"
+}
+
+// maxBacktrackedLines bounds the search for the start of a broken value, since each step parses the file.
+const maxBacktrackedLines = 50
+
+// firstBadLine finds the shortest beginning that has the error, and goes back to one that parses.
+func firstBadLine(lines []string, whole error) int {
+	parse := func(count int) error {
+		_, err := documents(strings.Join(lines[:count], ""))
+		return err
+	}
+	noticed := sort.Search(len(lines), func(count int) bool {
+		err := parse(count)
+		return err != nil && err.Error() == whole.Error()
+	})
+	for line := noticed; line > noticed-maxBacktrackedLines; line-- {
+		if parse(line-1) == nil {
+			return line
+		}
+	}
+	return noticed
 }
 
 const expectedEntry = `expected "KEY: VALUE", with a space after the colon`

@@ -1,4 +1,4 @@
-package config
+package yamlfile
 
 import (
 	"strings"
@@ -13,8 +13,8 @@ func resolve(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// items returns the elements of a list, or else the node itself, with aliases resolved.
-func items(n *yaml.Node) (all []*yaml.Node) {
+// Items returns the elements of a list, or else the node itself, with aliases resolved.
+func Items(n *yaml.Node) (all []*yaml.Node) {
 	if n.Kind != yaml.SequenceNode {
 		return []*yaml.Node{n}
 	}
@@ -24,16 +24,16 @@ func items(n *yaml.Node) (all []*yaml.Node) {
 	return all
 }
 
-// onlyDefinesAnchors reports whether an unknown key at the top exists for others to refer to. Compose
+// OnlyDefinesAnchors reports whether an unknown key at the top exists for others to refer to. Compose
 // files start such a key with "x-", and CI files with a dot.
-func onlyDefinesAnchors(key, value *yaml.Node) bool {
+func OnlyDefinesAnchors(key, value *yaml.Node) bool {
 	anchored := value.Anchor != "" && value.Kind != yaml.ScalarNode
 	return anchored || strings.HasPrefix(key.Value, "x-") || strings.HasPrefix(key.Value, ".")
 }
 
 // merger lists the entries of a mapping and of those that it merges with <<. The first of each key wins.
 type merger struct {
-	parser
+	File
 	visit    func(key, value *yaml.Node) error
 	keys     map[string]bool
 	mappings map[*yaml.Node]bool // each is read once, so a cycle ends
@@ -49,16 +49,16 @@ func (m merger) walk(n *yaml.Node) error {
 	for i := 0; i < len(n.Content); i += 2 {
 		key, value := resolve(n.Content[i]), resolve(n.Content[i+1])
 		if key.ShortTag() == "!!merge" {
-			for _, source := range items(value) {
+			for _, source := range Items(value) {
 				if source.Kind != yaml.MappingNode {
-					return m.errorf(key, `<< takes the alias of "KEY: VALUE" lines, or a list of such aliases`)
+					return m.Errorf(key, `<< takes the alias of "KEY: VALUE" lines, or a list of such aliases`)
 				}
 				merged = append(merged, source)
 			}
 			continue
 		}
 		if first, repeated := lines[key.Value]; repeated {
-			return m.errorf(key, "%q is already on line %d; remove one of them", key.Value, first)
+			return m.Errorf(key, "%q is already on line %d; remove one of them", key.Value, first)
 		}
 		lines[key.Value] = key.Line
 		if m.keys[key.Value] {

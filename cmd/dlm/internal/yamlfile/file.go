@@ -1,0 +1,47 @@
+// Package yamlfile reads YAML as editors save it. It returns nodes, which keep a value's text and its
+// line. No error quotes a value.
+package yamlfile
+
+import (
+	"fmt"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// File is the name by which errors refer to a file.
+type File string
+
+// Errorf returns an error that starts with the file and the line of a node.
+func (f File) Errorf(n *yaml.Node, format string, args ...any) error {
+	return fmt.Errorf("%s:%d: %s", f, n.Line, fmt.Sprintf(format, args...))
+}
+
+// Parse returns the top node of the file's only document, or nil if it is empty.
+func (f File) Parse(data []byte) (*yaml.Node, error) {
+	text := plainText(data)
+	all, err := documents(text)
+	switch {
+	case err != nil:
+		line, problem := syntaxError(text, err)
+		return nil, fmt.Errorf("%s:%d: %s", f, line, problem)
+	case len(all) == 0:
+		return nil, nil
+	case len(all) > 1:
+		return nil, f.Errorf(all[1], "a second YAML document starts here; remove the --- before it")
+	}
+	return all[0], nil
+}
+
+// EachEntry visits a mapping, and refuses a repeated key. visit must refuse a key that is unsafe to quote.
+func (f File) EachEntry(n *yaml.Node, visit func(key, value *yaml.Node) error) error {
+	if IsNull(n) {
+		return nil
+	}
+	if n.Kind == yaml.SequenceNode {
+		return f.Errorf(n, `expected "KEY: VALUE", not a list`)
+	}
+	if n.Kind != yaml.MappingNode {
+		return f.Errorf(n, expectedEntry)
+	}
+	return merger{f, visit, map[string]bool{}, map[*yaml.Node]bool{}}.walk(n)
+}
