@@ -52,6 +52,7 @@ var printed = map[string]any{
 	"debug wal": datadir.WALView{}, "backup": datadir.BackupView{}, "restore": datadir.RestoredView{}, "members": []memberview.Member{}, "rights test": access.RightView{},
 	"members recover": datadir.RecoveredView{}, "history": []inspect.EndedView{},
 	"pools": []pools.View{}, "pools set": pools.ChangeView{}, "pools disable": pools.ChangeView{}, "pools enable": pools.ChangeView{}, "pools rm": pools.ChangeView{},
+	"pools apply": pools.ApplyView{},
 }
 
 func testRoot(t *testing.T) *cobra.Command {
@@ -198,7 +199,7 @@ func fields(t *testing.T, b *reference, cmd *cobra.Command, typ reflect.Type, in
 		kind := map[reflect.Kind]string{
 			reflect.String: "string", reflect.Bool: "boolean", reflect.Float64: "number", reflect.Uint64: "number",
 			reflect.Int: "number", reflect.Int64: "number", reflect.Slice: "array", reflect.Pointer: "object",
-			reflect.Uint32: "number",
+			reflect.Uint32: "number", reflect.Map: "object",
 		}[f.Type.Kind()]
 		if kind == "" {
 			t.Errorf("the field %s of %v has no JSON type", name, typ)

@@ -28,6 +28,7 @@ type Flags struct {
 	Shared    bool
 	Permits   uint64
 	Pool      bool
+	Selector  string
 	Weight    uint64
 	value     string
 	label     string
@@ -52,6 +53,7 @@ func (f *Flags) Add(g *cli.Globals, cmd *cobra.Command, hold bool) {
 	if hold {
 		flags.BoolVar(&f.Shared, "shared", false, "acquire the lock in shared mode")
 		f.AddPermits(flags)
+		f.addSelect(g, cmd)
 		flags.Var(cmdline.Duration(&f.HoldLimit), "hold-limit",
 			"expire the lock after this long, even if the session is renewed (default: no limit)")
 		flags.Var(cmdline.Duration(&f.LockDelay), "lock-delay", "if the lock is lost, grant it to nobody for this long")
@@ -103,7 +105,7 @@ func (f *Flags) deadlineAt(now time.Time) time.Time {
 func (f *Flags) AddPermits(flags *pflag.FlagSet) {
 	flags.Var(cmdline.PositiveCount(&f.Permits), "permits",
 		"use the lock as a semaphore with this `number` of permits; all holders must pass the same number")
-	flags.BoolVar(&f.Pool, "pool", false, "take slots of a pool that 'dlm pools set' has defined")
+	flags.BoolVar(&f.Pool, "pool", false, "take slots of a pool that 'dlm pools' has defined")
 	flags.Var(cmdline.PositiveCount(&f.Weight), "weight", "`number` of permits or slots to take (default: 1)")
 }
 
@@ -117,6 +119,7 @@ func (f *Flags) Options(cmd *cobra.Command, o Owner) ([]client.LockOption, error
 	}
 	o.name = strings.ToValidUTF8(strings.TrimSpace(os.Getenv(envLabel)), "\ufffd")
 	f.Owner = o
+	f.Pool = f.Pool || f.Selector != ""
 	wait, err := f.WaitOptions(cmd)
 	if err != nil {
 		return nil, err
@@ -137,6 +140,10 @@ func (f *Flags) Options(cmd *cobra.Command, o Owner) ([]client.LockOption, error
 
 func (f *Flags) PermitOptions() ([]client.LockOption, error) {
 	switch {
+	case f.Selector != "" && f.Permits > 0:
+		return nil, exit.Usagef("--select cannot be combined with --permits: the cluster stores a pool's slots")
+	case f.Selector != "":
+		return []client.LockOption{client.Select(f.Selector), client.Weight(max(f.Weight, 1))}, nil
 	case f.Pool && f.Permits > 0:
 		return nil, exit.Usagef("--pool cannot be combined with --permits: the cluster stores a pool's size")
 	case f.Pool:

@@ -21,28 +21,25 @@ type obstacle struct {
 	ahead        int             // the number of waiters that are served before it
 	next         *dlmv1.Waiter   // the first of them
 
+	blockedSince uint64 // in a named pool: since when the holds and claims have left it too few slots
+
 	// beyond is what next waits for, at this lock or another. It is set only if behindNext is true.
 	beyond *dlmv1.Obstacle
 }
 
 // obstacleAt returns the obstacle of an acquire. If it is not queued, own.Since gives its position.
 func obstacleAt(l client.LockInfo, own *dlmv1.Waiter) obstacle {
-	waiters := l.GetWaiters()
-	at := slices.IndexFunc(waiters, func(w *dlmv1.Waiter) bool { return w.GetSession() == own.GetSession() })
+	at := positionOf(l, own)
 	if at >= 0 {
-		own = waiters[at]
+		own = l.GetWaiters()[at]
 	}
 	o := obstacle{lock: l, own: own, missingSlots: missingSlots(l, own)}
-	o.holders = conflictingHolds(l, l.GetHolders(), own)
-	for i, w := range waiters {
-		earlier := i < at || (at < 0 && w.GetSince() <= own.GetSince())
-		upgrades := w.GetReplaces() != 0
-		if own.GetReplaces() != 0 || !(earlier || upgrades) {
-			continue
-		}
-		o.ahead++
-		if o.next == nil || upgrades {
-			o.next = w
+	if ahead := waitersAhead(l, own, at); l.GetPool().GetNamed() {
+		o.findClaimants(ahead, at >= 0)
+	} else {
+		o.holders, o.ahead = conflictingHolds(l, l.GetHolders(), own), len(ahead)
+		if o.ahead > 0 {
+			o.next = ahead[0]
 		}
 	}
 	if o.behindNext() {
@@ -51,6 +48,27 @@ func obstacleAt(l client.LockInfo, own *dlmv1.Waiter) obstacle {
 		}
 	}
 	return o
+}
+
+// positionOf returns the index of an acquire among a lock's waiters, or -1.
+func positionOf(l client.LockInfo, own *dlmv1.Waiter) int {
+	return slices.IndexFunc(l.GetWaiters(), func(w *dlmv1.Waiter) bool { return w.GetSession() == own.GetSession() })
+}
+
+// waitersAhead returns the waiters whose turn comes before that of the acquire at a position.
+func waitersAhead(l client.LockInfo, own *dlmv1.Waiter, at int) (ahead []*dlmv1.Waiter) {
+	if own.GetReplaces() != 0 {
+		return nil
+	}
+	for i, w := range l.GetWaiters() {
+		switch {
+		case w.GetReplaces() != 0:
+			ahead = slices.Insert(ahead, 0, w)
+		case i < at, at < 0 && w.GetSince() <= own.GetSince():
+			ahead = append(ahead, w)
+		}
+	}
+	return ahead
 }
 
 // closed reports whether the lock would be refused even without holders and waiters.
@@ -72,6 +90,9 @@ func (o obstacle) since() uint64 {
 	if o.closed() {
 		return 0
 	}
+	if o.lock.GetPool().GetNamed() && o.exists() {
+		return o.blockedSince
+	}
 	since := uint64(math.MaxUint64)
 	if len(o.holders) > 0 {
 		// A semaphore is in the way only from the grant that has left too few permits.
@@ -91,6 +112,8 @@ func conflictingHolds(l client.LockInfo, holds []*dlmv1.Holder, w *dlmv1.Waiter)
 	switch {
 	case len(others) == 0:
 		return nil
+	case l.GetPool().GetNamed():
+		return conflictingNamedHolds(holds, w)
 	case w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE, others[0].GetMode() == dlmv1.Mode_MODE_EXCLUSIVE:
 		return others
 	case l.GetPool() != nil:
@@ -126,6 +149,9 @@ func conflictingSlotHolds(l client.LockInfo, holds []*dlmv1.Holder, w *dlmv1.Wai
 func missingSlots(l client.LockInfo, w *dlmv1.Waiter) uint64 {
 	if l.GetPool() == nil {
 		return 0
+	}
+	if l.GetPool().GetNamed() {
+		return w.GetWeight() - min(w.GetWeight(), matchesOf(w).Len())
 	}
 	return w.GetWeight() - min(w.GetWeight(), usableSlots(l, w, allSlots))
 }

@@ -17,13 +17,20 @@ import (
 
 const drawnSlots = 4
 
+var (
+	drawnInventory = []*dlmv1.ChangePool_Slot{
+		{Name: "p", Attributes: "a=1"}, {Name: "q", Attributes: "a=1,b=1"}, {Name: "r", Attributes: "b=1"}, {Name: "s"},
+	}
+	drawnSelectors = []string{"", "a=1", "b=1", "a!=1", "name=q", "name!=q"}
+)
+
 // table is a lock table in a drawn state. Each request takes a nanosecond.
 type table struct {
 	*rand.Rand
 	core      *core.Core
 	sequences map[uint64]uint64
 	names     []string
-	kind      string // of all its locks: plain, semaphore or pool
+	kind      string // of all its locks: plain, semaphore, pool or named
 }
 
 func newTable(t *testing.T, seed uint64, kind string) *table {
@@ -34,6 +41,9 @@ func newTable(t *testing.T, seed uint64, kind string) *table {
 	x := &table{rand.New(rand.NewPCG(seed, 0)), c, map[uint64]uint64{}, []string{"a", "b", "c"}, kind}
 	for _, name := range x.names {
 		x.changePool(&dlmv1.ChangePool{Pool: name, Kind: dlmv1.ChangePool_KIND_SET_SIZE, Size: drawnSlots})
+		if kind == "named" {
+			x.changePool(&dlmv1.ChangePool{Pool: name, Kind: dlmv1.ChangePool_KIND_APPLY, Inventory: drawnInventory})
+		}
 	}
 	return x
 }
@@ -44,6 +54,11 @@ func (x *table) GetLock(ctx context.Context, name string) (client.LockInfo, erro
 
 func (x *table) ExplainLock(ctx context.Context, name string, session uint64) (client.LockInfo, error) {
 	return x.read(&dlmv1.GetLock{Lock: name, Explain: true, ExplainSession: session}), ctx.Err()
+}
+
+func (x *table) GetPool(ctx context.Context, name string) (client.PoolInfo, error) {
+	a := x.core.Read(&dlmv1.Read{Op: &dlmv1.Read_ListPools{ListPools: &dlmv1.ListPools{Pool: name}}})
+	return client.PoolInfo{PoolInfo: a.GetPools()[0]}, ctx.Err()
 }
 
 func (x *table) read(op *dlmv1.GetLock) client.LockInfo {
@@ -68,7 +83,7 @@ func (x *table) open() uint64 {
 }
 
 func (x *table) changePool(op *dlmv1.ChangePool) {
-	if x.kind == "pool" {
+	if x.kind == "pool" || x.kind == "named" {
 		x.apply(&dlmv1.Request{Session: x.open(), Op: &dlmv1.Request_ChangePool{ChangePool: op}})
 	}
 }
@@ -77,7 +92,7 @@ func (x *table) changePool(op *dlmv1.ChangePool) {
 func (x *table) acquire(r Request) bool {
 	f := r.Flags
 	op := &dlmv1.Acquire{
-		Lock: r.Names[0], Also: r.Names[1:], Replaces: r.Replaces,
+		Lock: r.Names[0], Also: r.Names[1:], Replaces: r.Replaces, Selector: f.Selector,
 		Permits: f.Permits, Pool: f.Pool, Weight: f.Weight, LockDelayNanos: uint64(f.LockDelay),
 	}
 	if f.Shared || f.TakesSlots() {
@@ -111,6 +126,9 @@ func (x *table) drawRequest() Request {
 	r := Request{Session: x.open(), Flags: f}
 	for _, i := range x.Perm(len(x.names))[:max(1, x.IntN(4))] {
 		r.Names = append(r.Names, x.names[i])
+	}
+	if x.kind == "named" && f.Pool && len(r.Names) == 1 {
+		f.Selector = drawnSelectors[x.IntN(len(drawnSelectors))]
 	}
 	return r
 }
@@ -162,8 +180,12 @@ func (x *table) culprits(o *dlmv1.Obstacle) (all []string) {
 // An acquire that leaves at once stands for a try.
 func TestNoMessageBlamesABystander(t *testing.T) {
 	var messages []string
-	for seed := range uint64(6000) {
-		x := newTable(t, seed, []string{"plain", "semaphore", "pool"}[seed%3])
+	for seed := range uint64(10_000) {
+		kind := "named"
+		if seed < 6000 {
+			kind = []string{"plain", "semaphore", "pool"}[seed%3]
+		}
+		x := newTable(t, seed, kind)
 		for range x.IntN(12) {
 			x.step()
 		}
@@ -207,7 +229,7 @@ func TestNoMessageBlamesABystander(t *testing.T) {
 	all := strings.Join(messages, "\n")
 	for _, kind := range []string{
 		"is held by", "was revoked", "is kept", "lock-delay", "paused", "the request needs", "which needs 1 more slot in service",
-		"locks at once", "upgrades", "waits for", "too few slots",
+		"locks at once", "upgrades", "waits for", "too few slots", "an older waiter claims", "slots with a=1", "on slot q",
 	} {
 		if !strings.Contains(all, kind) {
 			t.Errorf("no drawn message says %q", kind)

@@ -48,6 +48,9 @@ func (o obstacle) notes(span spanFormat) (notes []string) {
 	switch supply := o.supply(); {
 	case o.missingSlots > 0 && !lockview.PoolOf(o.lock).Paused():
 		notes = append(notes, lockview.NeedsSlots(o.missingSlots))
+		if o.own.GetSelector() != "" {
+			notes = append(notes, supply)
+		}
 	case supply != "":
 		notes = append(notes, supply)
 	}
@@ -64,6 +67,9 @@ func (o obstacle) notes(span spanFormat) (notes []string) {
 func (o obstacle) supply() string {
 	if o.own.GetWeight() == 0 {
 		return ""
+	}
+	if o.own.GetSelector() != "" {
+		return o.matchingSupply()
 	}
 	return lockview.PoolSupply(lockview.PoolOf(o.lock), o.own.GetSlotsBelow())
 }
@@ -108,6 +114,9 @@ func heldBy(h lockview.Party, others int, span spanFormat) string {
 		text = fmt.Sprintf("last held by %s (%s), and kept for another %s", h.Who(), h.State(), span(h.Left))
 	case h.Revoked:
 		text = "revoked, " + text
+	}
+	if len(h.SlotNames) > 0 {
+		text += ", on " + lockview.DescribeSlots(h.Slots, h.SlotNames)
 	}
 	if others > 0 {
 		text += ", with " + output.Count(others, "other holder")

@@ -69,10 +69,16 @@ func (o obstacle) refusalCause() string {
 		return "the request " + lockview.NeedsSlots(o.missingSlots)
 	case o.lock.GetDelayedUntil() != 0 && len(o.holders) == 0:
 		return "a holder lost it, and the lock-delay ends in " + human.Span(o.delay())
+	case o.behindNext() && o.lock.GetPool().GetNamed():
+		return "an older waiter claims a slot that it needs: " + o.describeNext(human.Span)
 	case o.behindNext():
 		return "next in the queue is " + o.describeNext(human.Span)
 	}
-	text := describeHolder(lockview.OfHolder(o.holders[0], o.lock.Stamp))
+	holder := lockview.OfHolder(o.holders[0], o.lock.Stamp)
+	text := describeHolder(holder)
+	if len(holder.SlotNames) > 0 {
+		text += " on " + lockview.DescribeSlots(holder.Slots, holder.SlotNames)
+	}
 	if n := o.earlierHolders() - 1; n > 0 {
 		text += fmt.Sprintf(" and %d more", n)
 	}

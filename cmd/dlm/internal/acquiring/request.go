@@ -21,12 +21,13 @@ type Request struct {
 // lockReader is the part of a client that the search for an obstacle needs.
 type lockReader interface {
 	GetLock(ctx context.Context, name string) (client.LockInfo, error)
+	GetPool(ctx context.Context, name string) (client.PoolInfo, error)
 	ExplainLock(ctx context.Context, name string, session uint64) (client.LockInfo, error)
 }
 
 // asWaiter returns the acquire as a queue would list it.
 func (r Request) asWaiter(since uint64) *dlmv1.Waiter {
-	w := &dlmv1.Waiter{Session: r.Session, Replaces: r.Replaces, Since: since}
+	w := &dlmv1.Waiter{Session: r.Session, Replaces: r.Replaces, Since: since, Selector: r.Flags.Selector}
 	switch f := r.Flags; {
 	case r.Replaces != 0:
 	case f.TakesSlots():
@@ -43,14 +44,18 @@ func (r Request) asWaiter(since uint64) *dlmv1.Waiter {
 // waited is how long the acquire was queued, if it has left the queue. The waiters behind it were not
 // in its way, and may have become holders when it left. So the oldest cause is the one to name.
 func (r Request) findObstacle(ctx context.Context, c lockReader, waited time.Duration) (found obstacle, err error) {
-	var own *dlmv1.Waiter
+	var since uint64
 	for i, name := range r.Names {
 		l, err := c.GetLock(ctx, name)
 		if err != nil {
 			return found, err
 		}
 		if i == 0 {
-			own = r.asWaiter(l.Stamp - min(l.Stamp, uint64(waited)))
+			since = l.Stamp - min(l.Stamp, uint64(waited))
+		}
+		own := r.asWaiter(since)
+		if err := addMatches(ctx, c, l, own); err != nil {
+			return obstacle{lock: l}, err
 		}
 		if o := obstacleAt(l, own); i == 0 || o.since() < found.since() {
 			found = o

@@ -66,7 +66,7 @@ func Lock(g *cli.Globals) cobra.CompletionFunc {
 		if cmd.Name() == "lock" && len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		if cmd.Flags().Changed("pool") {
+		if cmd.Flags().Changed("pool") || cmd.Flags().Changed("select") {
 			return Pools(g)(cmd, args, prefix)
 		}
 		return Locks(g)(cmd, args, prefix)

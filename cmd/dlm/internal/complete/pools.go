@@ -1,7 +1,9 @@
 package complete
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,13 +42,52 @@ func PoolAndSlot(g *cli.Globals, match func(client.PoolInfo, uint64) bool) cobra
 			if err != nil {
 				return
 			}
+			names := map[uint64]string{}
+			for _, r := range p.GetInventory() {
+				names[r.GetFirst()] = r.GetNamed().GetName()
+			}
 			for slot := range uint64(dlmv1.MaxPoolSlots) {
-				text := strconv.FormatUint(slot, 10)
+				text := cmp.Or(names[slot], strconv.FormatUint(slot, 10))
 				if slices.Contains(args[1:], text) {
 					continue
 				}
 				if match(p, slot) && strings.HasPrefix(text, prefix) && !add(text) {
 					return
+				}
+			}
+		})
+	}
+}
+
+// Selector completes the last term of a selector, for the pool in the first argument.
+func Selector(g *cli.Globals) cobra.CompletionFunc {
+	return fromInventory(g, func(slot client.Slot, prefix string) []string {
+		earlier := prefix[:strings.LastIndex(prefix, ",")+1]
+		words := []string{earlier + "name=" + slot.Name}
+		for _, key := range slices.Sorted(maps.Keys(slot.Attributes)) {
+			words = append(words, earlier+key+"="+slot.Attributes[key])
+		}
+		return words
+	})
+}
+
+// SlotName completes the name of a slot, for the pool in the first argument.
+func SlotName(g *cli.Globals) cobra.CompletionFunc {
+	return fromInventory(g, func(slot client.Slot, _ string) []string { return []string{slot.Name} })
+}
+
+func fromInventory(g *cli.Globals, words func(slot client.Slot, prefix string) []string) cobra.CompletionFunc {
+	return func(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if len(args) == 0 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return Collect(g, func(ctx context.Context, c *client.Client, add func(string) bool) {
+			p, _ := c.GetPool(ctx, args[0]) // without it there is nothing to offer
+			for _, slot := range client.NamedSlots(p.GetInventory()) {
+				for _, word := range words(slot, prefix) {
+					if strings.HasPrefix(word, prefix) && !add(word) {
+						return
+					}
 				}
 			}
 		})

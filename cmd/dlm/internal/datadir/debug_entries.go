@@ -8,6 +8,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver/inspect"
@@ -104,6 +105,9 @@ func describeAcquire(op *dlmv1.Acquire) string {
 	if op.GetPool() {
 		text += fmt.Sprintf(", %d of the pool's slots", max(op.GetWeight(), 1))
 	}
+	if op.GetSelector() != "" {
+		text += fmt.Sprintf(" with %q", op.GetSelector())
+	}
 	return text
 }
 
@@ -112,13 +116,40 @@ func describePoolChange(op *dlmv1.ChangePool) string {
 	case dlmv1.ChangePool_KIND_SET_SIZE:
 		return fmt.Sprintf("set the size of pool %q to %d", op.GetPool(), op.GetSize())
 	case dlmv1.ChangePool_KIND_DISABLE:
-		return fmt.Sprintf("disable slot %d of pool %q: %q", op.GetSlot(), op.GetPool(), op.GetWhy())
+		return fmt.Sprintf("disable %s of pool %q: %q", changedSlots(op), op.GetPool(), op.GetWhy())
 	case dlmv1.ChangePool_KIND_ENABLE:
-		return fmt.Sprintf("enable slot %d of pool %q", op.GetSlot(), op.GetPool())
+		return fmt.Sprintf("enable %s of pool %q", changedSlots(op), op.GetPool())
+	case dlmv1.ChangePool_KIND_APPLY:
+		return describeApply(op)
 	case dlmv1.ChangePool_KIND_REMOVE:
 		return fmt.Sprintf("remove pool %q", op.GetPool())
 	}
 	return fmt.Sprintf("change pool %q: %v", op.GetPool(), op.GetKind())
+}
+
+func changedSlots(op *dlmv1.ChangePool) string {
+	if !op.ListsSlots() {
+		return fmt.Sprint("slot ", op.GetSlot())
+	}
+	return fmt.Sprintf("slots %q", append(lockview.SlotTexts(op.GetSlots()), op.GetNames()...))
+}
+
+func describeApply(op *dlmv1.ChangePool) string {
+	var names []string
+	for _, slot := range op.GetInventory() {
+		names = append(names, slot.GetName())
+	}
+	text := fmt.Sprintf("apply the inventory %q to pool %q", names, op.GetPool())
+	if op.GetPrune() {
+		text += ", prune"
+	}
+	if op.GetNameHeld() {
+		text += ", name held slots"
+	}
+	if op.GetDryRun() {
+		text += ", dry run"
+	}
+	return text
 }
 
 func describeClose(op *dlmv1.Close) string {
@@ -140,6 +171,12 @@ func describeEnding(e *dlmv1.Ending) string {
 	}
 	if e.GetKeepNanos() != 0 {
 		text += ", keep for " + human.Duration(time.Duration(e.GetKeepNanos()))
+	}
+	if e.GetClean() {
+		text += ", clean"
+	}
+	if e.GetDisable() {
+		text += fmt.Sprintf(", disable: %q", e.GetWhy())
 	}
 	return " (" + text + ")"
 }

@@ -44,7 +44,7 @@ locks and all changes after the backup are lost. The cluster gets a new ID, whic
 their locks are gone. First stop the old servers permanently, then wait for the longest TTL in use:
 until then, a partitioned client may believe that it still holds a lock. Access tokens that were revoked
 after the backup are valid again, so revoke them again. Slots that were disabled after it are in service
-again.
+again, and all named slots are dirty.
 
 Tokens are never reused. They continue above the backup's last token and above the wall clock in
 milliseconds times 2048. If this machine's clock may be wrong, set --token-floor above every token that

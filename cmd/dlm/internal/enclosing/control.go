@@ -56,6 +56,9 @@ type Response struct {
 	Limit  uint64 // see ExceededLimit
 	Pools  bool   // the sender knows Entry.Pool
 
+	Selectors bool          // the sender knows Entry.Selector
+	Named     []client.Slot // describes Slots, for "enter" and "lease"
+
 	AcceptedTokens []string
 }
 
@@ -92,7 +95,8 @@ type Socket struct {
 // listenControl opens a control socket that accepts only this user and root. held says how the lock is
 // held.
 func listenControl(l *client.Lock, held Entry, nested *supervise.Nested) (*Socket, error) {
-	s := &Socket{l: l, nested: nested, gate: gate{lock: l.Name(), outer: admitted{Entry: held, slots: l.Slots()}}}
+	outer := admitted{Entry: held, slots: l.Slots(), named: l.NamedSlots(), lendable: l.NamedSlots()}
+	s := &Socket{l: l, nested: nested, gate: gate{lock: l.Name(), outer: outer}}
 	parents := []string{os.Getenv("XDG_RUNTIME_DIR"), os.TempDir()}
 	if abstractSockets {
 		var random [16]byte
@@ -203,7 +207,7 @@ func (s *Socket) handle(conn net.Conn, pid int) {
 			s.enter(ctx, out, req, pid)
 			return
 		}
-		resp := Response{Pools: true, AcceptedTokens: s.acceptedTokens(req.TokenProof)}
+		resp := Response{Pools: true, Selectors: true, AcceptedTokens: s.acceptedTokens(req.TokenProof)}
 		err := s.order.run(ctx, conn, func(ctx context.Context) (err error) {
 			resp.Offset, err = s.run(ctx, req)
 			return err
@@ -213,6 +217,9 @@ func (s *Socket) handle(conn net.Conn, pid int) {
 		}
 		if end, held := s.l.LeaseEnd(); held {
 			resp.Left, resp.Shared, resp.Slots = end-steady.Now(), s.l.Shared(), s.l.Slots()
+		}
+		if req.Op == "lease" {
+			resp.Named = s.gate.outer.named
 		}
 		if err := out.Encode(resp); err != nil {
 			return
@@ -262,7 +269,7 @@ func (s *Socket) enter(ctx context.Context, out *json.Encoder, req Request, pid 
 	}
 	defer s.gate.leave(id)
 	step, ok := s.nested.Enter(pid, req.Socket)
-	if ok && out.Encode(Response{Entry: id, Slots: s.gate.slotsOf(id)}) == nil {
+	if ok && out.Encode(Response{Entry: id, Slots: s.gate.slotsOf(id), Named: s.gate.namedSlotsOf(id)}) == nil {
 		step.AwaitConnection(gone)
 		step.AwaitExit()
 	}
@@ -305,6 +312,9 @@ func (c *Client) Enter(ctx context.Context, e Entry) (Response, error) {
 		resp, err := c.RoundTrip(ctx, Request{Op: "lease"})
 		if err != nil {
 			return resp, err
+		}
+		if e.Selector != "" && !resp.Selectors {
+			return resp, errors.New("the enclosing 'dlm lock' is too old for a nested --select; upgrade it")
 		}
 		if !resp.Pools {
 			return resp, errors.New("the enclosing 'dlm lock' is too old for a nested --pool; upgrade it, or use --permits")

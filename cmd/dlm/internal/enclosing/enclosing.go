@@ -16,6 +16,7 @@ import (
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/lockview"
+	"dlm/cmd/dlm/internal/slotenv"
 )
 
 // envHeld lists the holds of every enclosing `dlm lock`, outermost first. DLM_LOCK and the related
@@ -107,7 +108,7 @@ func enclosingHoldFromEnv(lock string) (a Hold, ok bool, err error) {
 
 // Environment returns the variables for a command that runs under a. others are the holds that were
 // acquired atomically with a.
-func (a Hold) Environment(slots []uint64, others ...Hold) []string {
+func (a Hold) Environment(slots []uint64, named []client.Slot, others ...Hold) []string {
 	all := slices.DeleteFunc(Holds(), func(o Hold) bool { return o.Address == a.Address })
 	var held strings.Builder
 	for _, o := range slices.Concat(all, others, []Hold{a}) {
@@ -122,6 +123,7 @@ func (a Hold) Environment(slots []uint64, others ...Hold) []string {
 		envHeld+"="+strings.TrimSpace(held.String()),
 		EnvSlots+"="+lockview.JoinSlots(slots),
 	)
+	env = slotenv.Replace(env, named)
 	return slices.DeleteFunc(env, func(v string) bool { return v == EnvSlots+"=" })
 }
 

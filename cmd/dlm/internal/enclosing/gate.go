@@ -1,6 +1,7 @@
 package enclosing
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -14,6 +15,7 @@ type Entry struct {
 	Shared          bool
 	Permits, Weight uint64 // 0 unless it uses the lock as a semaphore
 	Pool            bool   // it has a Weight, but no Permits
+	Selector        string // only with Pool
 	Try             bool
 }
 
@@ -42,6 +44,9 @@ type admitted struct {
 	Entry
 	lender uint64 // the entry whose permits it uses, or 0 for the outer hold
 	slots  []uint64
+
+	named    []client.Slot // its slots as it got them, if they have names
+	lendable []client.Slot // the same, but dirty once they have been lent
 }
 
 // enter waits until the entry is admitted, unless it is a try or its command is gone.
@@ -89,7 +94,8 @@ func (g *gate) try(e Entry) (id uint64, left <-chan struct{}, err error) {
 	}
 	g.last++
 	g.parents[g.last] = e.Within
-	g.inside[g.last] = admitted{e, lender, slots}
+	named := g.lender(lender).lend(slots)
+	g.inside[g.last] = admitted{Entry: e, lender: lender, slots: slots, named: named, lendable: slices.Clone(named)}
 	return g.last, nil, nil
 }
 

@@ -40,7 +40,7 @@ func (s *Socket) findPool(ctx context.Context, e Entry) error {
 }
 
 // inPool reports whether the lock is known to be a pool. It stays one while it is held.
-func (g *gate) inPool() bool { return g.outer.Pool || g.foundPool.Load() }
+func (g *gate) inPool() bool { return g.outer.Pool || len(g.outer.named) > 0 || g.foundPool.Load() }
 
 // dependsOnPool reports whether the gate would treat an entry differently if it learned of a pool.
 func (g *gate) dependsOnPool(e Entry) bool {
@@ -67,6 +67,11 @@ func (g *gate) poolSlots(lender uint64, e Entry) (slots []uint64, enough bool, e
 	if uint64(len(slots)) < e.Weight {
 		return nil, false, exit.Usagef("the enclosing 'dlm lock' has too few slots of the pool %q below --permits %d\n"+
 			"Use --pool instead of --permits", g.lock, e.Permits)
+	}
+	if e.Selector != "" {
+		if slots, err = g.selectSlots(g.lender(lender), e); err != nil {
+			return nil, false, err
+		}
 	}
 	lent := g.lent(lender)
 	slots = slices.DeleteFunc(slots, func(slot uint64) bool { return lent[slot] })

@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/complete"
+	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/listing"
 	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/output"
@@ -30,6 +32,7 @@ type EndedView struct {
 	Mode        string   `json:"mode" doc:"exclusive or shared"`
 	Token       uint64   `json:"token" doc:"fencing token"`
 	Slots       []uint64 `json:"slots,omitempty" doc:"semaphores only: the hold's slots, if its weight is at most 1024"`
+	SlotNames   []string `json:"slot_names,omitempty" doc:"named pools only: the names that those slots had"`
 	Session     uint64   `json:"session" doc:"session ID"`
 	Label       string   `json:"label,omitempty" doc:"session label"`
 	Client      string   `json:"client,omitempty" doc:"authenticated client name"`
@@ -61,6 +64,7 @@ func viewEnded(h *dlmv1.EndedHold) EndedView {
 		WaitedSecs: output.Secs(time.Duration(h.GetWaitedNanos())),
 		Reason:     end.Reason, Explanation: end.String(), Why: end.Why, By: end.By, ByClient: end.ByClient,
 		GivenUp: end.GivenUp, Slots: client.SlotNumbers(h.GetSlots()), hold: h,
+		SlotNames: lockview.SlotNames(client.NamedSlots(h.GetSlots())),
 	}
 	if end.Exited {
 		v.ExitStatus = new(int(h.GetExitStatus()))
@@ -95,7 +99,10 @@ died or could not reach the cluster.`,
   dlm history --lost --since 24h -o json`,
 		Args:              cmdline.Arguments(0, 1),
 		ValidArgsFunction: completeHistory(g),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("slot") && filter.slot == "" {
+				return exit.Usagef("--slot is empty; name a slot, or omit the flag")
+			}
 			if len(args) > 0 {
 				filter.Prefix = args[0]
 			}
@@ -109,6 +116,9 @@ died or could not reach the cluster.`,
 	cmd.Flags().UintVarP(&filter.count, "limit", "n", 0, "list at most this `number` of holds; 0 means all")
 	cmd.Flags().Var(cmdline.PositiveDuration(&filter.since), "since",
 		"list only the holds that ended within this time")
+	cmd.Flags().StringVar(&filter.slot, "slot", "",
+		"list only the holds of the slot with this `name` or number; exclusive holds have no slots")
+	_ = cmd.RegisterFlagCompletionFunc("slot", complete.SlotName(g))
 	return cmd
 }
 
@@ -117,6 +127,7 @@ type historyFilter struct {
 	client.HistoryFilter
 	count uint          // 0: all
 	since time.Duration // 0: of any age
+	slot  string        // a name or a number; "": any
 }
 
 // read returns the matching holds. It does not stop at the first that is too old, because a leader's
@@ -125,7 +136,7 @@ func (f historyFilter) read(ctx context.Context, c *client.Client) iter.Seq2[*dl
 	return func(yield func(*dlmv1.EndedHold, error) bool) {
 		listed := uint(0)
 		for h, err := range c.History(ctx, f.HistoryFilter) {
-			if err == nil && f.isTooOld(h) {
+			if err == nil && (f.isTooOld(h) || !f.matchesSlot(h)) {
 				continue
 			}
 			listed++
@@ -138,6 +149,16 @@ func (f historyFilter) read(ctx context.Context, c *client.Client) iter.Seq2[*dl
 
 func (f historyFilter) isTooOld(h *dlmv1.EndedHold) bool {
 	return f.since > 0 && time.Since(time.UnixMilli(int64(h.GetEndedUnixMillis()))) > f.since
+}
+
+func (f historyFilter) matchesSlot(h *dlmv1.EndedHold) bool {
+	if f.slot == "" {
+		return true
+	}
+	if number, err := strconv.ParseUint(f.slot, 10, 64); err == nil {
+		return slices.Contains(client.SlotNumbers(h.GetSlots()), number)
+	}
+	return slices.ContainsFunc(h.GetSlots(), func(r *dlmv1.SlotRange) bool { return r.GetNamed().GetName() == f.slot })
 }
 
 func printHistory(
@@ -188,7 +209,7 @@ func endedLine(w io.Writer, v EndedView) {
 	}
 	mode := v.Mode
 	if len(v.Slots) > 0 {
-		mode += " (" + lockview.DescribeSlots(v.Slots) + ")"
+		mode += " (" + lockview.DescribeSlots(v.Slots, v.SlotNames) + ")"
 	}
 	output.Line(w, human.Printable(v.Lock), mode, v.Token,
 		localDate(h.GetBeganUnixMillis()), localDate(h.GetEndedUnixMillis()),

@@ -13,9 +13,10 @@ const lostReleaseTimeout = acquiring.ReleaseTimeout / 5
 
 // ending is how the command under dlm lock has ended.
 type ending struct {
-	code    int   // its exit status, or supervise.NotRun
-	lost    error // why dlm has stopped it, or nil
-	started bool
+	code     int   // its exit status, or supervise.NotRun
+	lost     error // why dlm has stopped it, or nil
+	started  bool
+	signaled bool // somebody has asked it to end
 }
 
 func (e ending) outcome() client.Outcome {

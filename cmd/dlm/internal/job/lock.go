@@ -33,6 +33,7 @@ type jobFlags struct {
 	leaveRunning bool // --leave-running
 	spareDaemons bool // --spare-daemons
 	conflictCode uint8
+	disableOn    []int // --disable-on-exit
 }
 
 // NewLock returns `dlm lock`, which sets interrupt to a Ctrl-C that dlm must pass on when it exits.
@@ -55,6 +56,8 @@ With --permits, DLM_SLOTS lists the hold's slots, separated by commas: the lowes
 --permits that no other holder has, one for each permit taken. It is not set for a --weight above 1024,
 or if a server is too old to assign slots, of which dlm warns. With --pool, it lists the lowest free slots
 in service. dlm waits while the pool is paused, and exits with 2 if it has too few slots in service.
+
+` + namedSlotsHelp + `
 
 dlm holds the lock until the job has ended, including any nested 'dlm lock NAME'. When COMMAND exits,
 the processes left in its group get 1s to finish or to detach, or up to 10s while one of them runs or
@@ -85,7 +88,7 @@ lease covers the rest.
 
 With several names, dlm acquires all locks atomically, each with its own token. Such requests cannot
 deadlock, whatever the order of the names, and are served in arrival order. DLM_LOCK, DLM_TOKEN
-and DLM_SLOTS refer to the name that sorts last; pass the other names to 'dlm append' and 'dlm renew'
+and the variables of slots refer to the name that sorts last; pass the other names to 'dlm append' and 'dlm renew'
 explicitly. Losing any of the locks terminates COMMAND.
 
 The lock's history records COMMAND's exit code, and whether dlm had to stop it.
@@ -107,6 +110,9 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.
 				names, argv = args[:dash], args[dash:]
 			}
 			opts, err := f.Options(cmd, acquiring.Owner{Program: argv[0], Pid: os.Getpid()})
+			if err == nil {
+				err = f.checkSlotFlags(names)
+			}
 			if err == nil && len(names) > 1 {
 				names, argv, err = planMultiLock(cmd, names, argv)
 			}
@@ -129,6 +135,8 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.
 		"let COMMAND's background processes continue without the lock")
 	cmd.Flags().BoolVar(&f.spareDaemons, "spare-daemons", false,
 		"let COMMAND's daemons continue even if the lock is lost")
+	cmd.Flags().IntSliceVar(&f.disableOn, "disable-on-exit", nil,
+		"disable the named slots at their release if COMMAND exits with one of these `codes`, as in 98,99")
 	cmd.Flags().Uint8VarP(&f.conflictCode, "conflict-exit-code", "E", exit.NotAcquired,
 		"exit with this `code` if the lock is not free")
 	return cmd
@@ -216,6 +224,9 @@ func runLock(
 		return err
 	}
 	defer func() { _ = c.Close() }()
+	if err := f.checkPoolHasNames(ctx, c, names[0]); err != nil {
+		return err
+	}
 	oldCluster := !c.RecordsOutcomes()
 	if !oldCluster {
 		opts = append(opts, client.AtLeast(f.AtLeast))
@@ -235,6 +246,10 @@ func runLock(
 		finish(locks, client.Outcome{End: client.NotStarted})
 		return sig
 	}
+	if len(f.disableOn) > 0 && len(l.NamedSlots()) == 0 {
+		finish(locks, client.Outcome{End: client.NotStarted})
+		return errCannotDisable(l.Name())
+	}
 	nested := supervise.NewNested()
 	sockets, err := enclosing.Listen(locks, f.entry(0), nested)
 	if err != nil {
@@ -250,7 +265,7 @@ func runLock(
 	}
 	last := len(held) - 1
 	f.WarnOfMissingSlots(l)
-	env := held[last].Environment(l.Slots(), held[:last]...)
+	env := held[last].Environment(l.Slots(), l.NamedSlots(), held[:last]...)
 	left := orphan{session: s.ID(), server: g.Server, socket: held[last].Path}
 	if f.AtLeast > 0 {
 		left.session = 0 // a close would cut the minimum hold time short, and an expiry does not
@@ -266,11 +281,11 @@ func runLock(
 	if lost == nil {
 		lost = supervise.Loss(locks)
 	}
-	ran := ending{code: code, lost: lost, started: err == nil}
+	ran := ending{code: code, lost: lost, started: err == nil, signaled: result.Signaled}
 	if oldCluster {
 		f.finishOnOldCluster(locks, ran, f.AtLeast-time.Since(granted), signals, terminated.Load(), opts)
 	} else {
-		finish(locks, ran.outcome())
+		f.finishWithMarks(locks, ran)
 	}
 	switch {
 	case err != nil:
@@ -296,6 +311,10 @@ func execNested(ctx context.Context, g *cli.Globals, a enclosing.Hold, f *jobFla
 		return err
 	}
 	defer control.Close()
+	if len(f.disableOn) > 0 {
+		return exit.Usagef("only the outermost 'dlm lock' of %q releases its slots, so give that one --disable-on-exit",
+			a.Lock)
+	}
 	if f.TimedWait {
 		timedOut := fmt.Errorf("the wait timed out: another command under the same 'dlm lock' is using %q", a.Lock)
 		var cancel context.CancelFunc
@@ -315,7 +334,7 @@ func execNested(ctx context.Context, g *cli.Globals, a enclosing.Hold, f *jobFla
 	}
 	stdio.Stderr.Flush(stdio.FlushBriefly)
 	a.Entry = o.Entry
-	return supervise.Exec(control.Conn, path, argv, a.Environment(o.Slots))
+	return supervise.Exec(control.Conn, path, argv, a.Environment(o.Slots, o.Named))
 }
 
 // conflictError applies --conflict-exit-code and --quiet to the error of a lock that was not free.
@@ -358,7 +377,9 @@ func lostLock(locks []*client.Lock) *client.Lock {
 }
 
 func (f *jobFlags) entry(within uint64) enclosing.Entry {
-	e := enclosing.Entry{Within: within, Shared: f.Shared, Permits: f.Permits, Pool: f.Pool, Try: f.Try}
+	e := enclosing.Entry{
+		Within: within, Shared: f.Shared, Permits: f.Permits, Pool: f.Pool, Selector: f.Selector, Try: f.Try,
+	}
 	if f.TakesSlots() {
 		e.Shared, e.Weight = true, max(f.Weight, 1)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
 )
@@ -21,7 +22,7 @@ type Explanation struct {
 // obstacle has only the IDs of parties in JSON, because scripts find holders and waiters there with grep.
 type obstacle struct {
 	Lock              string   `json:"lock_name" doc:"lock name"`
-	BehindSession     uint64   `json:"behind_session,omitempty" doc:"session of the lock's next waiter, if that is another one"`
+	BehindSession     uint64   `json:"behind_session,omitempty" doc:"session of the lock's next waiter, if that is another one; in a named pool, of the oldest that claims a needed slot"`
 	OnlyBehind        bool     `json:"only_behind,omitempty" doc:"true if the waiter could have the lock if it were next"`
 	Holds             []uint64 `json:"holds" doc:"tokens of the three oldest holds in the way of either waiter"`
 	UnlistedHolders   uint64   `json:"unlisted_holders,omitempty" doc:"number of further holds in the way"`
@@ -32,16 +33,19 @@ type obstacle struct {
 	behind  *Party
 	holders []Party
 	delay   time.Duration
+	named   bool // the lock is known to be a named pool
 }
 
 // viewExplanation returns nil for a wait that the server has not explained.
-func viewExplanation(why *dlmv1.WaitExplanation, stamp uint64) *Explanation {
+func viewExplanation(why *dlmv1.WaitExplanation, l client.LockInfo) *Explanation {
 	if why == nil {
 		return nil
 	}
 	e := &Explanation{Obstacles: []obstacle{}, Hidden: why.GetHidden(), Truncated: why.GetTruncated()}
 	for _, o := range why.GetObstacles() {
-		e.Obstacles = append(e.Obstacles, viewObstacle(o, stamp))
+		v := viewObstacle(o, l.Stamp)
+		v.named = len(o.GetBehind().GetMatches()) > 0 || (v.Lock == l.GetLock() && l.GetPool().GetNamed())
+		e.Obstacles = append(e.Obstacles, v)
 	}
 	return e
 }
@@ -122,6 +126,8 @@ func (p Party) Need(missingSlots uint64) string {
 		return fmt.Sprintf("needs %d locks at once", p.Together)
 	case p.Replaces != 0:
 		return "upgrades its hold"
+	case p.Selector != "":
+		return fmt.Sprintf("needs %s with %s", output.Count(int(p.Weight), "slot"), human.Printable(p.Selector))
 	case p.Weight > 1:
 		return fmt.Sprintf("needs %d slots", p.Weight)
 	}
@@ -130,6 +136,9 @@ func (p Party) Need(missingSlots uint64) string {
 
 func (o obstacle) nextWaiter() string {
 	text := "the next waiter"
+	if o.named {
+		text = "the claim of an older waiter"
+	}
 	if need := o.behind.Need(o.MissingSlotsAhead); need != "" {
 		text += ", which " + need
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"dlm/client"
+	"dlm/cmd/internal/human"
 )
 
 // PoolOf returns the pool of a lock, which is zero if the lock is not a pool.
@@ -53,6 +54,8 @@ func (p Party) poolNote(pool client.PoolInfo) string {
 	switch {
 	case pool.PoolInfo == nil || p.Weight == 0:
 		return ""
+	case p.Selector != "":
+		return "selects " + human.Printable(p.Selector)
 	case p.Token == 0:
 		return PoolSupply(pool, p.SlotsBelow)
 	case slices.ContainsFunc(p.Slots, func(slot uint64) bool { return !pool.SlotInService(slot) }):

@@ -34,6 +34,8 @@ type Party struct {
 	Mode        string   `json:"mode" doc:"exclusive or shared"`
 	Weight      uint64   `json:"weight,omitempty" doc:"permits held or requested"`
 	Slots       []uint64 `json:"slots,omitempty" doc:"holders of a semaphore only: its slots, if its weight is at most 1024"`
+	SlotNames   []string `json:"slot_names,omitempty" doc:"holders in a named pool only: the names of those slots"`
+	Selector    string   `json:"selector,omitempty" doc:"waiters in a named pool only: their --select"`
 	SlotsBelow  uint64   `json:"slots_below,omitempty" doc:"waiters in a pool only: their --permits, below which their slots must be"`
 	Together    uint64   `json:"together,omitempty" doc:"waiters only: number of locks requested atomically"`
 	Replaces    uint64   `json:"replaces,omitempty" doc:"waiters only: token of the hold being upgraded"`
@@ -81,6 +83,7 @@ func OfHolder(h *dlmv1.Holder, stamp uint64) Party {
 	}
 	p.Kept, p.Expired, p.ExitStatus = h.GetKept(), h.GetExpired(), h.ExitStatus
 	p.Slots = client.SlotNumbers(h.GetSlots())
+	p.SlotNames = SlotNames(client.NamedSlots(h.GetSlots()))
 	p.Value, p.ValueBase64 = output.BytesView(h.GetValue())
 	p.AgeSecs, p.LeftSecs = output.Secs(p.Age), output.Secs(p.Left)
 	return p
@@ -90,7 +93,7 @@ func OfWaiter(w *dlmv1.Waiter, stamp uint64) Party {
 	p := Party{
 		Session: w.GetSession(), Label: w.GetLabel(), Client: w.GetWho(), Mode: output.ModeName(w.GetMode()),
 		Weight: w.GetWeight(), Together: w.GetTogether(), Replaces: w.GetReplaces(),
-		Age: output.Between(w.GetSince(), stamp), SlotsBelow: w.GetSlotsBelow(),
+		Age: output.Between(w.GetSince(), stamp), SlotsBelow: w.GetSlotsBelow(), Selector: w.GetSelector(),
 	}
 	if w.GetWaitDeadline() != 0 {
 		p.Left, p.Limited = output.Between(stamp, w.GetWaitDeadline()), true
@@ -112,7 +115,7 @@ func Of(l client.LockInfo) Lock {
 	}
 	for _, w := range l.GetWaiters() {
 		p := OfWaiter(w, l.Stamp)
-		p.BlockedBy = viewExplanation(l.ExplanationOf(w), l.Stamp)
+		p.BlockedBy = viewExplanation(l.ExplanationOf(w), l)
 		v.Waiters = append(v.Waiters, p)
 	}
 	return v
@@ -182,7 +185,7 @@ func (p Party) share(l Lock) string {
 	case p.Weight > l.Permits: // a paused or blocked pool
 		return fmt.Sprintf("%s %d", p.Mode, p.Weight)
 	case len(p.Slots) > 0:
-		return fmt.Sprintf("%s %d/%d (%s)", p.Mode, p.Weight, l.Permits, DescribeSlots(p.Slots))
+		return fmt.Sprintf("%s %d/%d (%s)", p.Mode, p.Weight, l.Permits, DescribeSlots(p.Slots, p.SlotNames))
 	}
 	return fmt.Sprintf("%s %d/%d", p.Mode, p.Weight, l.Permits)
 }

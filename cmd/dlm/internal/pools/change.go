@@ -28,9 +28,10 @@ type change struct {
 	wait waitFlag
 
 	pool         string
-	slots        []uint64 // those that it enables or disables
+	words        []string // the slots that it enables or disables, as typed
+	slots        []uint64 // their numbers, in ascending order
 	drain        drain    // what --wait waits for
-	done         string   // describes the change
+	done         string   // describes the change, without those slots
 	doneIfAbsent string   // if set, replaces done if there was no such pool, which may be a typo
 }
 
@@ -44,6 +45,11 @@ func (ch *change) run(send request) error {
 			return withAdvice(err)
 		}
 		v := ChangeView{Pool: ch.pool, Rejected: rejected, After: ch.read(ctx, c)}
+		if len(ch.slots) > 0 {
+			what := ch.describeSlots(v.After)
+			ch.done += " " + what
+			ch.drain = disabledSlots(ch.slots, what)
+		}
 		for _, slot := range ch.slots {
 			if v.After != nil && slot >= v.After.Size {
 				fmt.Fprintf(stdio.Stderr, "dlm: warning: the pool has size %d and slots are numbered from 0, "+
@@ -78,25 +84,6 @@ func (ch *change) apply(ctx context.Context, c *client.Client, send request) (re
 		}
 	}
 	return send(ctx, c, client.PoolBy(cli.Operator()))
-}
-
-// eachSlot sends a change for each slot, and adds up the rejected waiters.
-func (ch *change) eachSlot(
-	ctx context.Context, send func(ctx context.Context, slot uint64) (uint64, error),
-) (rejected uint64, err error) {
-	for i, slot := range ch.slots {
-		ctx, cancel := ch.g.WithTimeout(ctx)
-		n, err := send(ctx, slot)
-		cancel()
-		if err != nil && i > 0 {
-			fmt.Fprintf(stdio.Stderr, "dlm: changed %d of %d slots; the command is safe to repeat\n", i, len(ch.slots))
-		}
-		if err != nil {
-			return rejected, err
-		}
-		rejected += n
-	}
-	return rejected, nil
 }
 
 func (ch *change) lookUp(ctx context.Context, c *client.Client) (client.PoolInfo, error) {

@@ -3,7 +3,6 @@ package pools
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -14,7 +13,6 @@ import (
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/complete"
 	"dlm/cmd/dlm/internal/exit"
-	"dlm/cmd/dlm/internal/lockview"
 )
 
 const waitHelp = `With --wait, dlm returns when those slots are free. It also waits for a lock-delay, and for an exclusive
@@ -30,7 +28,8 @@ func newSet(g *cli.Globals) *cobra.Command {
 		Short: "Define or resize a pool",
 		Long: `Gives the pool NAME the slots 0 to N-1, also while it is in use. Size 0 pauses it. A semaphore can
 become a pool under running jobs, but a lock that is held with --shared cannot. Waiters get new slots at
-once. Holders keep their slots beyond the size, which are not granted again.
+once. Holders keep their slots beyond the size, which are not granted again. A pool with named slots
+changes only by 'dlm pools apply'.
 
 ` + waitHelp,
 		Example: `  dlm pools set gpus --size 8
@@ -69,9 +68,9 @@ func newDisable(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "disable NAME SLOT...",
 		Short: "Take slots out of service",
-		Long: `Stops granting slots of the pool NAME. Slots are numbered from 0. Disabled slots stay disabled
-whatever the size becomes, and their holders keep them until they release. Several slots are disabled one
-after the other, and each may reject waiters. To pause the pool and keep its queue, set the size to 0.
+		Long: `Stops granting slots of the pool NAME. A SLOT is a name, or a number from 0. Disabled slots stay disabled
+whatever the size becomes, and their holders keep them until they release. Several slots are disabled in one
+change, or one after the other while a server is too old for that. Only a pool without names may reject waiters.
 With several slots, put --wait after them.
 
 ` + waitHelp,
@@ -84,10 +83,15 @@ With several slots, put --wait after them.
 			if len(why) > dlmv1.MaxSlotTextBytes {
 				return exit.Usagef("--why has %d bytes, at most %d are allowed", len(why), dlmv1.MaxSlotTextBytes)
 			}
-			ch.done, ch.drain = "disabled "+lockview.DescribeSlots(ch.slots), disabledSlots(ch.slots)
+			ch.done = "disabled"
 			return ch.run(func(ctx context.Context, c *client.Client, by client.PoolOption) (uint64, error) {
-				return ch.eachSlot(ctx, func(ctx context.Context, slot uint64) (uint64, error) {
-					return c.DisableSlot(ctx, ch.pool, slot, why, by)
+				return ch.changeSlots(ctx, c, slotRequests{
+					all: func(ctx context.Context) (uint64, error) {
+						return c.DisableSlots(ctx, ch.pool, ch.words, why, by)
+					},
+					one: func(ctx context.Context, slot uint64) (uint64, error) {
+						return c.DisableSlot(ctx, ch.pool, slot, why, by)
+					},
 				})
 			})
 		},
@@ -111,10 +115,15 @@ place in the queue. If that leaves the pool blocked, dlm prints a warning, and s
 			if err := ch.selectSlots(cmd, args); err != nil {
 				return err
 			}
-			ch.done = "enabled " + lockview.DescribeSlots(ch.slots)
+			ch.done = "enabled"
 			return ch.run(func(ctx context.Context, c *client.Client, by client.PoolOption) (uint64, error) {
-				return ch.eachSlot(ctx, func(ctx context.Context, slot uint64) (uint64, error) {
-					return c.EnableSlot(ctx, ch.pool, slot, by)
+				return ch.changeSlots(ctx, c, slotRequests{
+					all: func(ctx context.Context) (uint64, error) {
+						return 0, c.EnableSlots(ctx, ch.pool, ch.words, by)
+					},
+					one: func(ctx context.Context, slot uint64) (uint64, error) {
+						return c.EnableSlot(ctx, ch.pool, slot, by)
+					},
 				})
 			})
 		},
@@ -128,7 +137,7 @@ func newRm(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Remove a pool that is not in use",
-		Long: `Makes NAME an ordinary lock again, and forgets its disabled slots. Exits with 71 while the pool has
+		Long: `Makes NAME an ordinary lock again, and forgets its inventory and disabled slots. Exits with 71 while the pool has
 holders or waiters, and with 0 if there is no such pool.`,
 		Example:           `  dlm pools rm gpus`,
 		Args:              cmdline.OneName("pools rm", "pool"),
@@ -144,24 +153,6 @@ holders or waiters, and with 0 if there is no such pool.`,
 	}
 	ch.out.Add(cmd)
 	return cmd
-}
-
-// selectSlots reads the arguments NAME and SLOT.
-func (ch *change) selectSlots(cmd *cobra.Command, args []string) error {
-	args, err := ch.wait.arguments(cmd, args, 2, 1+dlmv1.MaxPoolSlots)
-	if err != nil {
-		return err
-	}
-	for _, text := range args[1:] {
-		slot, err := parseNumber("slot", text, dlmv1.MaxPoolSlots-1)
-		if err != nil {
-			return err
-		}
-		ch.slots = append(ch.slots, slot)
-	}
-	slices.Sort(ch.slots)
-	ch.pool, ch.slots = args[0], slices.Compact(ch.slots)
-	return nil
 }
 
 func parseNumber(what, text string, most uint64) (uint64, error) {

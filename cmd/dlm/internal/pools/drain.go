@@ -33,11 +33,14 @@ func beyondSize(size uint64) drain {
 	}
 }
 
-func disabledSlots(disabled []uint64) drain {
+func disabledSlots(disabled []uint64, what string) drain {
 	return drain{
-		what:     lockview.DescribeSlots(disabled),
+		what:     what,
 		includes: func(slot uint64) bool { return slices.Contains(disabled, slot) },
 		undone: func(p client.PoolInfo) bool {
+			if p.GetNamed() { // a removed slot is neither disabled nor granted
+				return slices.ContainsFunc(disabled, p.SlotInService)
+			}
 			return slices.ContainsFunc(disabled, func(slot uint64) bool { return !p.SlotDisabled(slot) })
 		},
 	}
@@ -62,9 +65,9 @@ func (d drain) obstacle(l client.LockInfo) (string, error) {
 		switch {
 		case draining && isOwn(p.Token):
 			return "", fmt.Errorf("the pool was changed, but --wait would wait for this job itself, which holds %s",
-				lockview.DescribeSlots(p.Slots))
+				lockview.DescribeSlots(p.Slots, p.SlotNames))
 		case draining:
-			obstacle = fmt.Sprintf("%s holds %s", p.Who(), lockview.DescribeSlots(p.Slots))
+			obstacle = fmt.Sprintf("%s holds %s", p.Who(), lockview.DescribeSlots(p.Slots, p.SlotNames))
 		case h.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE && !isOwn(p.Token):
 			obstacle = p.Who() + " holds the whole pool"
 		}

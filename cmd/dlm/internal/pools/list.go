@@ -3,6 +3,7 @@ package pools
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 
@@ -16,16 +17,19 @@ import (
 	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/listing"
 	"dlm/cmd/dlm/internal/output"
+	"dlm/cmd/dlm/internal/poolfile"
 )
 
 // New returns `dlm pools`.
 func New(g *cli.Globals) *cobra.Command {
 	var out output.Format
 	var prefix string
+	var asFile bool
 	cmd := &cobra.Command{
 		Use:   "pools [NAME]",
 		Short: "List, resize and repair pools of slots",
-		Long: `A pool is a semaphore whose size the cluster stores. Jobs take its slots with --pool.
+		Long: `A pool is a semaphore whose size the cluster stores. Jobs take its slots with --pool. 'dlm pools apply'
+gives the slots names and attributes, by which jobs can --select them.
 
 Lists the pools that you may read, and their disabled slots. With NAME, shows each slot of that pool
 with its holder. A slot is in service if it is below the size and not disabled. It is draining if it is
@@ -35,24 +39,31 @@ what blocks the next waiter of each pool.
 
 Changes need the pools permission. They take nothing from a holder, and are safe to repeat. Unless the
 pool is paused, set or disable rejects the waiters that need more slots than are in service for them, and
-reports their number.`,
+reports their number. A pool with named slots keeps such waiters and lets others pass, so it is never blocked.`,
 		Example: `  dlm pools
   dlm pools gpus -o json`,
 		Args:              cmdline.Arguments(0, 1),
 		ValidArgsFunction: complete.Pools(g),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
+			case asFile && len(args) == 0:
+				return exit.Usagef("--inventory needs a pool's name")
+			case asFile && cmd.Flags().Changed("output"):
+				return exit.Usagef("--inventory cannot be combined with -o")
 			case len(args) == 0:
 				return list(g, out, prefix)
 			case prefix != "":
 				return exit.Usagef("--prefix cannot be combined with a pool's name")
+			case asFile:
+				return withAdvice(printInventory(g, args[0]))
 			}
 			return withAdvice(show(g, out, args[0]))
 		},
 	}
 	out.Add(cmd)
 	cmd.Flags().StringVar(&prefix, "prefix", "", "list only the pools whose names start with this `text`")
-	cmd.AddCommand(newSet(g), newDisable(g), newEnable(g), newRm(g))
+	cmd.Flags().BoolVar(&asFile, "inventory", false, "print the named slots of NAME as a file for 'dlm pools apply'")
+	cmd.AddCommand(newApply(g), newSet(g), newDisable(g), newEnable(g), newRm(g))
 	return cmd
 }
 
@@ -86,6 +97,7 @@ func show(g *cli.Globals, out output.Format, name string) error {
 		l, err := c.ExplainLock(ctx, name, 0)
 		v = viewOf(p)
 		v.Slots = slotsOf(l)
+		v.nameSlots()
 		v.explain(l)
 		return err
 	})
@@ -95,8 +107,22 @@ func show(g *cli.Globals, out output.Format, name string) error {
 	return out.Print([]View{v}, func(w io.Writer) {
 		poolTable(w, []View{v})
 		delayTable(w, []View{v})
-		slotTable(w, v.Slots)
+		slotTable(w, v)
 		blockedTable(w, []View{v})
+	})
+}
+
+func printInventory(g *cli.Globals, name string) error {
+	return g.Call(func(ctx context.Context, c *client.Client) error {
+		p, err := c.GetPool(ctx, name)
+		if err != nil {
+			return err
+		}
+		if !p.GetNamed() {
+			return exit.Errorf(exit.Absent, "the pool %q has no inventory; 'dlm pools apply' names its slots", name)
+		}
+		_, err = fmt.Print(poolfile.Format(name, client.NamedSlots(p.GetInventory())))
+		return err
 	})
 }
 

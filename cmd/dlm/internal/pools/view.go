@@ -2,6 +2,7 @@ package pools
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -25,17 +26,22 @@ type View struct {
 	Disabled  []disabledView `json:"disabled" doc:"disabled slots, in ascending order"`
 	Slots     []slotView     `json:"slots,omitempty" doc:"only for 'dlm pools NAME': the slots that are below the size, held or disabled"`
 
+	Named  bool     `json:"named,omitempty" doc:"true if the slots have names"`
+	Vacant []uint64 `json:"vacant,omitempty" doc:"named pools only: the numbers without a slot, which size counts and the table's SIZE does not"`
+
 	MissingSlots uint64  `json:"missing_slots,omitempty" doc:"slots that the next waiter needs beyond those in service for it"`
 	Delayed      bool    `json:"delayed,omitempty" doc:"true during a lock-delay, in which the pool grants nothing"`
 	DelaySecs    float64 `json:"delay_seconds,omitempty" doc:"remaining lock-delay; in a list, for up to 20 pools"`
 
-	NextWaiter *lockview.Party `json:"next_waiter,omitempty" doc:"the waiter whose turn it is, with what blocks it; in a list, for up to 20 pools"`
+	NextWaiter *lockview.Party `json:"next_waiter,omitempty" doc:"the waiter whose turn it is (in a named pool, the oldest), with what blocks it; in a list, for up to 20 pools"`
 
 	delay time.Duration
+	named map[uint64]client.Slot
 }
 
 type disabledView struct {
 	Slot     uint64 `json:"slot" doc:"slot number"`
+	Name     string `json:"name,omitempty" doc:"named pools only: slot name"`
 	Why      string `json:"why,omitempty" doc:"text of --why"`
 	By       string `json:"by,omitempty" doc:"user, host and process that disabled it"`
 	ByClient string `json:"by_client,omitempty" doc:"their authenticated client name"`
@@ -48,6 +54,10 @@ type slotView struct {
 	Slot   uint64          `json:"slot" doc:"slot number"`
 	State  string          `json:"state" doc:"free, held, draining or disabled"`
 	Holder *lockview.Party `json:"holder,omitempty" doc:"its holder, or the exclusive holder of the pool"`
+
+	Name       string            `json:"name,omitempty" doc:"named pools only: slot name"`
+	Attributes map[string]string `json:"attributes,omitempty" doc:"named pools only: its attributes"`
+	Dirty      *bool             `json:"dirty,omitempty" doc:"named pools only: true from a grant until a release as clean"`
 }
 
 func viewOf(p client.PoolInfo) View {
@@ -55,15 +65,34 @@ func viewOf(p client.PoolInfo) View {
 		Pool: p.GetPool(), State: lockview.PoolState(p), Size: p.GetSize(), InService: p.GetInService(),
 		Taken: p.GetTaken(), Draining: p.GetDraining(), Waiters: p.GetWaiters(), Disabled: []disabledView{},
 		MissingSlots: p.GetMissingSlots(), Delayed: p.GetDelayedUntil() != 0,
+		Named: p.GetNamed(), Vacant: client.SlotNumbers(p.GetVacant()), named: map[uint64]client.Slot{},
+	}
+	for _, slot := range client.NamedSlots(p.GetInventory()) {
+		v.named[slot.Number] = slot
 	}
 	for _, d := range p.GetDisabled() {
-		v.Disabled = append(v.Disabled, viewDisabled(d))
+		v.Disabled = append(v.Disabled, viewDisabled(d, v.named[d.GetSlot()].Name))
 	}
 	return v
 }
 
-func viewDisabled(d *dlmv1.DisabledSlot) disabledView {
-	v := disabledView{Slot: d.GetSlot(), Why: d.GetWhy(), By: d.GetByLabel(), ByClient: d.GetByWho(), localSince: "-"}
+// slotText returns a slot's name, or else its number.
+func (v View) slotText(slot uint64) string { return cmp.Or(v.named[slot].Name, fmt.Sprint(slot)) }
+
+// nameSlots adds the inventory to Slots.
+func (v *View) nameSlots() {
+	for i := range v.Slots {
+		s := &v.Slots[i]
+		if named, ok := v.named[s.Slot]; ok {
+			s.Name, s.Attributes, s.Dirty = named.Name, named.Attributes, &named.Dirty
+		}
+	}
+}
+
+func viewDisabled(d *dlmv1.DisabledSlot, name string) disabledView {
+	v := disabledView{
+		Slot: d.GetSlot(), Name: name, Why: d.GetWhy(), By: d.GetByLabel(), ByClient: d.GetByWho(), localSince: "-",
+	}
 	if d.GetUnixMillis() != 0 {
 		since := time.UnixMilli(int64(d.GetUnixMillis()))
 		v.Since, v.localSince = since.UTC().Format(time.RFC3339), since.Format(time.DateTime+" MST")
@@ -82,12 +111,13 @@ func slotsOf(l client.LockInfo) (slots []slotView) {
 		for _, slot := range party.Slots {
 			holders[slot] = &party
 		}
-		party.Slots = nil // each of its slots would repeat the list
+		party.Slots, party.SlotNames = nil, nil // each of its slots would repeat the list
 	}
 	for slot := range uint64(dlmv1.MaxPoolSlots) {
-		if slot < pool.GetSize() || holders[slot] != nil || pool.SlotDisabled(slot) {
+		if pool.SlotInService(slot) || holders[slot] != nil || pool.SlotDisabled(slot) {
 			holder := cmp.Or(holders[slot], exclusive)
-			slots = append(slots, slotView{slot, slotState(pool.SlotInService(slot), holder != nil), holder})
+			state := slotState(pool.SlotInService(slot), holder != nil)
+			slots = append(slots, slotView{Slot: slot, State: state, Holder: holder})
 		}
 	}
 	return slots
@@ -109,7 +139,8 @@ func slotState(inService, held bool) string {
 func poolTable(w io.Writer, all []View) {
 	output.Line(w, "POOL", "STATE", "SIZE", "IN-SERVICE", "TAKEN", "DRAINING", "WAITERS")
 	for _, v := range all {
-		output.Line(w, human.Printable(v.Pool), v.State, v.Size, v.InService, v.Taken, v.Draining, v.Waiters)
+		size := v.Size - uint64(len(v.Vacant))
+		output.Line(w, human.Printable(v.Pool), v.State, size, v.InService, v.Taken, v.Draining, v.Waiters)
 	}
 	if !slices.ContainsFunc(all, func(v View) bool { return len(v.Disabled) > 0 }) {
 		return
@@ -119,26 +150,46 @@ func poolTable(w io.Writer, all []View) {
 	for _, v := range all {
 		for _, d := range v.Disabled {
 			by := lockview.Party{Label: cmp.Or(d.By, "-"), Client: d.ByClient}.Who()
-			output.Line(w, human.Printable(v.Pool), d.Slot, d.localSince, by, human.Printable(cmp.Or(d.Why, "-")))
+			slot := human.Printable(v.slotText(d.Slot))
+			output.Line(w, human.Printable(v.Pool), slot, d.localSince, by, human.Printable(cmp.Or(d.Why, "-")))
 		}
 	}
 }
 
-func slotTable(w io.Writer, slots []slotView) {
-	if len(slots) == 0 {
+func slotTable(w io.Writer, v View) {
+	if len(v.Slots) == 0 {
 		return
 	}
-	output.Line(w)
-	output.Line(w, "SLOT", "STATE", "TOKEN", "SINCE", "WHO")
-	for _, s := range slots {
-		h, state := s.Holder, s.State
-		if h == nil {
-			output.Line(w, s.Slot, state, "-", "-", "-")
-			continue
+	line := func(number any, named, use []any) {
+		if !v.Named {
+			named = nil
 		}
-		if h.Revoked || h.Kept {
-			state += " (" + h.State() + ")"
-		}
-		output.Line(w, s.Slot, state, h.Token, human.Span(h.Age)+" ago", h.Who())
+		output.Line(w, slices.Concat([]any{number}, named, use)...)
 	}
+	output.Line(w)
+	line("SLOT", []any{"NAME", "ATTRIBUTES", "DIRTY"}, []any{"STATE", "TOKEN", "SINCE", "WHO"})
+	for _, s := range v.Slots {
+		line(s.Slot, []any{human.Printable(s.Name), lockview.DescribeAttributes(s.Attributes), s.dirtyCell()}, s.useCells())
+	}
+}
+
+func (s slotView) dirtyCell() string {
+	switch {
+	case s.Dirty == nil, s.Holder != nil && !s.Holder.Kept: // the release will decide
+		return "-"
+	case *s.Dirty:
+		return "yes"
+	}
+	return "no"
+}
+
+func (s slotView) useCells() []any {
+	h, state := s.Holder, s.State
+	if h == nil {
+		return []any{state, "-", "-", "-"}
+	}
+	if h.Revoked || h.Kept {
+		state += " (" + h.State() + ")"
+	}
+	return []any{state, h.Token, human.Span(h.Age) + " ago", h.Who()}
 }

@@ -3,6 +3,7 @@ package pools
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -47,7 +48,7 @@ func (f *waitFlag) Set(text string) (err error) {
 func (f *waitFlag) arguments(cmd *cobra.Command, args []string, least, most int) ([]string, error) {
 	mayHaveValue := f.given && !f.limited && f.next < len(args)
 	takesSlots := most > least
-	if at := f.next; mayHaveValue && len(args) > least && !(takesSlots && isPoolName(args, at)) {
+	if at := f.next; mayHaveValue && len(args) > least && !(takesSlots && isName(args, at)) {
 		if takesSlots && mayBeSlot(args, at) {
 			return nil, exit.Usagef("%q after --wait could be a slot or a duration: "+
 				"put --wait after the slots, and give a duration a unit, as in --wait 10m", args[at])
@@ -63,11 +64,16 @@ func (f *waitFlag) arguments(cmd *cobra.Command, args []string, least, most int)
 	return args, nil
 }
 
-// isPoolName reports whether the word after the flag starts "NAME SLOT...".
-func isPoolName(args []string, at int) bool {
+// isName reports whether the word after the flag is the name of the pool or of a slot.
+func isName(args []string, at int) bool {
 	_, err := human.ParseDuration(args[at])
-	isDuration := err == nil || args[at] == forever
-	return at == 0 && !isDuration && isNumber(args[1])
+	switch {
+	case err == nil, args[at] == forever:
+		return false
+	case at == 0 && isNumber(args[1]):
+		return true
+	}
+	return strings.IndexAny(args[at], "0123456789") != 0 // otherwise it may be a mistyped duration
 }
 
 // mayBeSlot reports whether the word after the flag could be meant as one of several slots. A final

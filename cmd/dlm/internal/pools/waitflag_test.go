@@ -26,6 +26,10 @@ func TestWaitNeverTakesASlot(t *testing.T) {
 		"gpus 2 --wait 0 1":       ambiguous,
 		"gpus --wait 30 1":        ambiguous,
 		"gpus 1 --wait 30":        ambiguous,
+		"gpus --wait a b":         "forever <nil> [a b]",
+		"--wait gpus a b":         "forever <nil> [a b]",
+		"gpus a --wait 5s":        "5s <nil> [a]",
+		"gpus a --wait 5mm":       "invalid argument",
 		"--wait 30 gpus 1":        "with a unit",
 	} {
 		ch, cmd := &change{}, &cobra.Command{}
@@ -38,7 +42,7 @@ func TestWaitNeverTakesASlot(t *testing.T) {
 		if ch.wait.limited {
 			limit = ch.wait.limit.String()
 		}
-		if got := fmt.Sprintln(ch.pool, ch.slots, limit, err); !strings.Contains(got, want) {
+		if got := fmt.Sprintln(ch.pool, ch.slots, limit, err, ch.words); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}

@@ -45,7 +45,8 @@ automatically and terminates the command if the lock is lost.
 
 Prints the fencing token and the session ID. With --export, prints shell commands that set DLM_LOCK,
 DLM_TOKEN and DLM_SESSION, which are the defaults for renew, change, release, check, append and rm, and
-for a semaphore or pool DLM_SLOTS. If the lock is not acquired, the printed commands change no variable and fail
+for a semaphore or pool DLM_SLOTS. Named slots add DLM_SLOT_NAME and the other variables of 'dlm lock'.
+If the lock is not acquired, the printed commands change no variable and fail
 with dlm's exit code, so that 'eval' fails too. If the result cannot be printed within 5s, dlm
 releases the lock and fails.
 
@@ -299,7 +300,7 @@ func viewHold(
 	if err != nil {
 		end, held := l.LeaseEnd()
 		v, ok, err = localView(l.Name(), l.Token(), s.ID(), l.Shared(), end-steady.Now()), held, nil
-		v.Slots = l.Slots()
+		v.setSlots(l.Slots(), l.NamedSlots())
 	}
 	if !ok {
 		h := scripthold.Hold{Lock: l.Name(), Session: s.ID(), Token: l.Token()}

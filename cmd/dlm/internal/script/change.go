@@ -39,7 +39,7 @@ func NewChange(g *cli.Globals) *cobra.Command {
 the front of the queue join immediately. --exclusive upgrades it: the request goes to the front of the
 queue and waits for the other holders to release. Two concurrent upgrades would deadlock, so the second
 one fails and keeps its shared hold. --permits and --pool also downgrade. If a pool has too few slots in
-service, that fails, and the hold stays exclusive.
+service, that fails, and the hold stays exclusive. A hold of a pool with named slots cannot change its mode.
 
 The hold gets a new token. --export prints shell commands that update DLM_TOKEN, as for 'dlm acquire'.
 Commands that use the old token exit with 70 and report the new one. After exit code 71 the hold is

@@ -10,6 +10,7 @@ import (
 	"dlm/cmd/dlm/internal/config"
 	"dlm/cmd/dlm/internal/enclosing"
 	"dlm/cmd/dlm/internal/lockview"
+	"dlm/cmd/dlm/internal/slotenv"
 )
 
 // dialect generates the code that --export prints for one kind of shell.
@@ -51,6 +52,12 @@ func (s dialect) export(v HoldView, given []config.Variable) string {
 		code = append(code, s.set(enclosing.EnvSlots, lockview.JoinSlots(v.Slots)))
 	} else {
 		code = append(code, s.unset(enclosing.EnvSlots))
+	}
+	for _, name := range slotenv.Inherited() {
+		code = append(code, s.unset(name))
+	}
+	for _, variable := range slotenv.Of(v.named) {
+		code = append(code, s.set(variable.Name, variable.Value))
 	}
 	code = append(code, s.change(given)...)
 	return strings.Join(append(code, s.unset(enclosing.EnvControl)), "; ")

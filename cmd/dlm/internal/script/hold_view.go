@@ -2,6 +2,7 @@ package script
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"time"
 
@@ -22,8 +23,18 @@ type HoldView struct {
 	LeftSecs float64  `json:"lease_seconds" doc:"time until the hold expires unless renewed"`
 	Slots    []uint64 `json:"slots,omitempty" doc:"semaphores only: the hold's slots, if its weight is at most 1024"`
 
+	NamedSlots []lockview.NamedSlot `json:"named_slots,omitempty" doc:"named pools only: those slots as of the grant"`
+
+	named   []client.Slot
 	left    time.Duration
 	limited bool
+}
+
+func (v *HoldView) setSlots(numbers []uint64, named []client.Slot) {
+	v.Slots, v.named = numbers, named
+	for _, slot := range named {
+		v.NamedSlots = append(v.NamedSlots, lockview.NamedSlot(slot))
+	}
 }
 
 // localView describes a hold from the client's own state. It is the fallback if readHold fails.
@@ -49,7 +60,12 @@ func readHold(ctx context.Context, c *client.Client, lock string, token uint64) 
 	for _, h := range info.GetHolders() {
 		if h.GetToken() == token && !h.GetRevoked() && !h.GetKept() {
 			p := lockview.OfHolder(h, info.Stamp)
-			return HoldView{lock, token, p.Session, p.Mode, p.LeftSecs, p.Slots, p.Left, p.Limited}, true, nil
+			v = HoldView{
+				Lock: lock, Token: token, Session: p.Session, Mode: p.Mode,
+				LeftSecs: p.LeftSecs, left: p.Left, limited: p.Limited,
+			}
+			v.setSlots(p.Slots, client.NamedSlots(h.GetSlots()))
+			return v, true, nil
 		}
 	}
 	return v, false, nil
@@ -65,6 +81,14 @@ func holdTable(v HoldView) func(w io.Writer) {
 			"ends in", left)
 		if len(v.Slots) > 0 {
 			output.Pairs(w, "slots", lockview.JoinSlots(v.Slots))
+		}
+		for _, slot := range v.named {
+			mark := "clean"
+			if slot.Dirty {
+				mark = "dirty"
+			}
+			output.Line(w, fmt.Sprint("slot ", slot.Number), human.Printable(slot.Name), mark,
+				lockview.DescribeAttributes(slot.Attributes))
 		}
 	}
 }

@@ -36,6 +36,9 @@ func keepQueuePosition(
 		if err != nil || !awaitQueued(ctx, c, name, session, 5*time.Millisecond) {
 			return
 		}
+		if !slices.ContainsFunc(l.NamedSlots(), func(slot client.Slot) bool { return slot.Dirty }) {
+			_ = l.MarkClean() // the placeholder has not used them
+		}
 		if token, err := l.HandOver(ctx, session); token != 0 || err != nil {
 			return
 		}

@@ -14,6 +14,7 @@ import (
 	"dlm/cmd/dlm/internal/complete"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/explain"
+	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/dlm/internal/scripthold"
 	"dlm/cmd/internal/human"
@@ -26,12 +27,16 @@ type ReleaseView struct {
 	Session       uint64 `json:"session" doc:"ID of the session that held it"`
 	SessionClosed bool   `json:"session_closed" doc:"true if the session held nothing else and was closed"`
 	NextToken     uint64 `json:"next_token,omitempty" doc:"with --to: the new holder's token; absent if the handover did not happen"`
+
+	Clean    []string `json:"clean,omitempty" doc:"with --clean: the names of the slots"`
+	Disabled []string `json:"disabled,omitempty" doc:"with --disable: the names of the slots, if they are known to be disabled"`
 }
 
 func NewRelease(g *cli.Globals) *cobra.Command {
 	f := &scripthold.Flags{}
 	var out output.Format
 	var to uint64
+	var marks slotMarks
 	cmd := &cobra.Command{
 		Use:   "release [NAME]",
 		Short: "Release a script's lock",
@@ -43,17 +48,23 @@ immediately. Other revoked locks of the session stay blocked until they are rele
 session was revoked, it cannot be attached to or released, and the next holder waits for its lease to
 expire.
 
+Named slots stay dirty unless you pass --clean. --disable needs no pools permission. A lost hold marks
+nothing. For a hold without named slots, both flags exit with 2 and release nothing.
+
 ` + exit.Help,
 		Example: `  dlm release
   dlm release nightly --session 3933610794022698 --token 3652135817330689`,
 		Args:              cmdline.OptionalLockName("release"),
 		ValidArgsFunction: complete.Lock(g),
 		RunE: func(_ *cobra.Command, args []string) error {
+			if err := marks.check(); err != nil {
+				return err
+			}
 			h, err := f.FindAttachable(strings.Join(args, ""))
 			if err != nil {
 				return err
 			}
-			v, err := runRelease(g, h, to)
+			v, err := runRelease(g, h, to, marks)
 			if err != nil {
 				return err
 			}
@@ -61,6 +72,12 @@ expire.
 				text := fmt.Sprintf("released %s (token %d)", human.Printable(v.Lock), v.Token)
 				if v.SessionClosed {
 					text += fmt.Sprintf(" and closed session %d", v.Session)
+				}
+				if len(v.Clean) > 0 {
+					text += "; marked " + lockview.DescribeSlots(nil, v.Clean) + " as clean"
+				}
+				if len(v.Disabled) > 0 {
+					text += "; disabled " + lockview.DescribeSlots(nil, v.Disabled)
 				}
 				if to != 0 && v.NextToken != 0 {
 					text += fmt.Sprintf("; session %d now holds it (token %d)", to, v.NextToken)
@@ -72,12 +89,13 @@ expire.
 		},
 	}
 	f.Add(cmd)
+	marks.add(cmd)
 	out.Add(cmd)
 	cmd.Flags().Var(cmdline.ID(&to), "to", "hand the lock to the waiting session with this `id`, ahead of the queue")
 	return cmd
 }
 
-func runRelease(g *cli.Globals, h scripthold.Hold, to uint64) (ReleaseView, error) {
+func runRelease(g *cli.Globals, h scripthold.Hold, to uint64, marks slotMarks) (ReleaseView, error) {
 	ctx, stop := exit.UntilSignal()
 	defer stop()
 	v := ReleaseView{Lock: h.Lock, Session: h.Session}
@@ -89,6 +107,11 @@ func runRelease(g *cli.Globals, h scripthold.Hold, to uint64) (ReleaseView, erro
 	s := attached.Session
 	l := h.FindIn(s)
 	v.Token = h.Token
+	if l != nil {
+		if err := marks.applyTo(l); err != nil {
+			return v, err
+		}
+	}
 	callCtx, cancel := g.WithTimeout(ctx)
 	defer cancel()
 	if l != nil && to != 0 {
@@ -97,6 +120,9 @@ func runRelease(g *cli.Globals, h scripthold.Hold, to uint64) (ReleaseView, erro
 		err = l.Unlock(callCtx)
 	} else {
 		err = h.LossError(ctx, g, s)
+	}
+	if l != nil && err == nil {
+		v.Clean, v.Disabled = marks.result(l)
 	}
 	othersRevoked := false
 	if l == nil || len(s.Locks()) == 0 {

@@ -145,7 +145,7 @@ func renewEnclosing(g *cli.Globals, a enclosing.Hold, limit time.Duration, value
 			var o enclosing.Response
 			o, err = control.RoundTrip(callCtx, enclosing.Request{Op: "lease"})
 			v, ok = localView(a.Lock, a.Token, a.Session, o.Shared, o.Left), o.Left > 0
-			v.Slots = o.Slots
+			v.setSlots(o.Slots, o.Named)
 		}
 		if err == nil && !ok {
 			err = exit.Errorf(exit.Lost, "lock %q (token %d) was lost", a.Lock, a.Token)

@@ -60,6 +60,7 @@ func (j *job) onSignal(sig syscall.Signal) {
 		j.forward(sig)
 		return
 	}
+	j.signaled = true
 	j.machine.Signaled(steady.Now(), jobend.Request{Term: sig == unix.SIGTERM})
 	j.nextLook = steady.Now()
 	if sig == unix.SIGINT {
@@ -93,6 +94,7 @@ func (j *job) onGroupSignal(sig syscall.Signal) {
 		j.interrupt = InterruptGroup
 	}
 	if sig != unix.SIGTERM || j.sent[sig].IsZero() { // else it may be a late report of dlm's own
+		j.signaled = true
 		j.machine.Signaled(steady.Now(), jobend.Request{Term: sig == unix.SIGTERM, InGroup: true})
 		j.nextLook = steady.Now()
 	}

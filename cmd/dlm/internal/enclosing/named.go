@@ -1,0 +1,45 @@
+package enclosing
+
+import (
+	"slices"
+
+	"dlm/client"
+	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/lockview"
+	"dlm/cmd/dlm/internal/output"
+)
+
+// selectSlots returns the slots of a lender that match an entry's selector, or fails if they are too few.
+func (g *gate) selectSlots(from admitted, e Entry) (slots []uint64, err error) {
+	if len(from.named) == 0 {
+		return nil, exit.Usagef("the enclosing 'dlm lock' got slots of %q without names, so --select cannot apply", g.lock)
+	}
+	for number := range lockview.Matching(from.named, e.Selector).All() {
+		slots = append(slots, uint64(number))
+	}
+	if uint64(len(slots)) < e.Weight {
+		return nil, exit.Usagef("this command needs %s with %q, but the enclosing 'dlm lock' has %s of %q\n"+
+			"Nested commands share the slots of the enclosing one, so give that one the --select",
+			output.Count(int(e.Weight), "slot"), e.Selector,
+			lockview.DescribeSlots(from.slots, lockview.SlotNames(from.named)), g.lock)
+	}
+	return slots, nil
+}
+
+// lend describes slots for a nested command. The next one finds them dirty, because the gate does not
+// learn how a command ends.
+func (a admitted) lend(slots []uint64) (named []client.Slot) {
+	for i, slot := range a.lendable {
+		if slices.Contains(slots, slot.Number) {
+			named = append(named, slot)
+			a.lendable[i].Dirty = true
+		}
+	}
+	return named
+}
+
+func (g *gate) namedSlotsOf(id uint64) []client.Slot {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.inside[id].named
+}
