@@ -28,8 +28,10 @@ const (
 )
 
 var (
-	inPool = []client.LockOption{client.Pool()}
-	shared = []client.LockOption{client.Shared()}
+	inPool  = []client.LockOption{client.Pool()}
+	android = []client.LockOption{client.Select("os=android")}
+	ios     = []client.LockOption{client.Select("os=ios")}
+	shared  = []client.LockOption{client.Shared()}
 )
 
 var jobs = []job{
@@ -38,7 +40,8 @@ var jobs = []job{
 	{lock: "ml/gpus", label: "train-{run} ml-{worker}", workers: 10, work: time.Minute, options: inPool},
 	{lock: "db/migrations", label: "migrate.sh app-{worker}", workers: 3, work: 3 * time.Second},
 	{lock: "deploy/api", label: "deploy runner-20 " + build, workers: 1, work: time.Minute},
-	{lock: "ci/phones", label: "ui-test-{run} lab-{worker}", workers: 2, work: 8 * time.Second, options: inPool},
+	{lock: "ci/phones", label: "ui-test-{run} lab-{worker}", workers: 2, work: 8 * time.Second, options: android},
+	{lock: "ci/phones", label: "ios-test-{run} mac-{worker}", workers: 2, work: 8 * time.Second, options: ios},
 	{lock: "billing/tariffs", label: "invoicer app-{worker}", workers: 3, work: time.Minute, options: shared},
 	{lock: "billing/shard-{worker}", label: "ledger app-{worker}", workers: 4, work: day},
 	{
@@ -51,8 +54,8 @@ var runs atomic.Int64
 
 // startJobs defines the pools, and starts workers that run until ctx ends.
 func startJobs(ctx context.Context, c *client.Client) error {
-	_, errGPUs := c.SetPoolSize(ctx, "ml/gpus", 8)
-	_, errPhones := c.SetPoolSize(ctx, "ci/phones", 4)
+	_, errGPUs := c.ApplyInventory(ctx, "ml/gpus", gpus())
+	_, errPhones := c.ApplyInventory(ctx, "ci/phones", phones)
 	_, errSlot := c.DisableSlot(ctx, "ml/gpus", 5, "ECC errors", client.PoolBy("gpu-check"))
 	if err := errors.Join(errGPUs, errPhones, errSlot); err != nil {
 		return err
@@ -97,6 +100,8 @@ func (j job) runOnce(ctx context.Context, c *client.Client, worker int) error {
 	status := uint32(0)
 	if run%7 == 0 {
 		status = 1
+	} else {
+		_ = lock.MarkClean() // only named slots have the mark
 	}
 	return errors.Join(lock.SetOutcome(client.Outcome{ExitStatus: &status}), lock.Unlock(ctx))
 }
