@@ -372,6 +372,10 @@ var rules = []rule{
 		ours: []string{"dlm/cmd/dlm/internal/yamlfile"}, theirs: []string{"go.yaml.in/yaml/v3"},
 	},
 	{
+		pkg: "dlm/cmd/dlm/internal/poolfile", why: "it reads and writes inventories, and knows no subcommands",
+		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/yamlfile", "dlm/internal/inventory"}, theirs: []string{"go.yaml.in/yaml/v3"},
+	},
+	{
 		pkg: "dlm/cmd/dlm/internal/yamlfile", why: "it reads YAML, and knows no file's keys",
 		theirs: []string{"go.yaml.in/yaml/v3"},
 	},

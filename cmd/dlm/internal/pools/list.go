@@ -13,6 +13,7 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/complete"
+	"dlm/cmd/dlm/internal/enclosing"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/listing"
@@ -131,6 +132,8 @@ func withAdvice(err error) error {
 	switch {
 	case errors.Is(err, client.ErrNotFound):
 		return explain.WithHint(err, "Run 'dlm pools' to list the pools.")
+	case errors.Is(err, client.ErrInvalid) && enclosing.ExceededLimit(err) == 0: // no limit is to blame
+		return explain.WithHint(err, "")
 	case errors.Is(err, client.ErrInUse):
 		return explain.WithHint(err, "Nothing was changed. Run 'dlm locks' to see the holders and waiters.")
 	case errors.Is(err, client.ErrLimit):

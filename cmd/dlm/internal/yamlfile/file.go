@@ -18,11 +18,18 @@ func (f File) Errorf(n *yaml.Node, format string, args ...any) error {
 
 // Parse returns the top node of the file's only document, or nil if it is empty.
 func (f File) Parse(data []byte) (*yaml.Node, error) {
-	text := plainText(data)
-	all, err := documents(text)
+	text, narrow := plainText(data, usualTabStop), plainText(data, listTabStop)
+	all, firstErr := documents(text)
+	err := firstErr
+	if err != nil {
+		all, err = documents(narrow)
+	}
 	switch {
 	case err != nil:
-		line, problem := syntaxError(text, err)
+		line, problem := syntaxError(text, firstErr)
+		if later, other := syntaxError(narrow, err); later > line { // so that is the file's tab stop
+			line, problem = later, other
+		}
 		return nil, fmt.Errorf("%s:%d: %s", f, line, problem)
 	case len(all) == 0:
 		return nil, nil

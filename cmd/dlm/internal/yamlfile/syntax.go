@@ -1,6 +1,7 @@
 package yamlfile
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
 	"regexp"
@@ -41,6 +42,11 @@ var (
 // enclosing block, or missing. The line after the longest beginning that parses is more exact.
 func syntaxError(text string, err error) (line int, problem string) {
 	lines := slices.Collect(strings.Lines(text))
+	if strings.TrimSpace(lines[0]) == "{" { // JSON, of which no beginning parses
+		if bad, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(any))); ok {
+			return 1 + strings.Count(text[:bad.Offset-1], "\n"), "invalid JSON; check the commas, quotes and brackets"
+		}
+	}
 	line = firstBadLine(lines, err)
 	// A line without its colon parses as a text, and only the next line fails.
 	if line > 1 && !keyAndValue.MatchString(lines[line-2]) && !endOfList.MatchString(lines[line-2]) {

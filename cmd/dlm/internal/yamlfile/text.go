@@ -7,8 +7,13 @@ import (
 	"unicode/utf16"
 )
 
+const (
+	usualTabStop = 8
+	listTabStop  = 2 // aligns the further keys of a list's item with the one after its "- "
+)
+
 // plainText undoes what editors and web pages do to a file, and keeps its line numbers.
-func plainText(data []byte) string {
+func plainText(data []byte, tabStop int) string {
 	text := strings.ToValidUTF8(decodeUTF16(data), "\ufffd") // a comment may be in Latin-1
 	text = strings.NewReplacer(
 		"\r\n", "\n", "\r", "\n",
@@ -18,7 +23,7 @@ func plainText(data []byte) string {
 	).Replace(text)
 	var b strings.Builder
 	for line := range strings.Lines(text) {
-		b.WriteString(expandIndent(line))
+		b.WriteString(expandIndent(line, tabStop))
 	}
 	return b.String()
 }
@@ -44,8 +49,7 @@ func decodeUTF16(data []byte) string {
 }
 
 // expandIndent replaces leading tabs, which YAML forbids.
-func expandIndent(line string) string {
-	const tabStop = 8
+func expandIndent(line string, tabStop int) string {
 	rest := strings.TrimLeft(line, " \t")
 	width := 0
 	for _, c := range line[:len(line)-len(rest)] {
