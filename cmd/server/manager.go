@@ -3,6 +3,7 @@ package main
 import (
 	"log/slog"
 	"net"
+	"strings"
 )
 
 // manager is the socket of a service manager that wants to know when the server serves (systemd's Type=notify); empty for none.
@@ -21,4 +22,9 @@ func (m manager) tell(logger *slog.Logger, state string) {
 	if err != nil {
 		logger.Warn("cannot notify the service manager", "state", state, "socket", string(m), "error", err)
 	}
+}
+
+// waitingStatus is one line, because the manager would take a second one for another variable.
+func waitingStatus(why error) string {
+	return "STATUS=waiting for a cluster: " + errorText(strings.ReplaceAll(why.Error(), "\n", "; "))
 }

@@ -85,6 +85,15 @@ func (n *newcomer) reason() string {
 	return n.waitsFor
 }
 
+// noteWait publishes why the server waits, and reports whether the reason is new.
+func (s *Starter) noteWait(why error) bool {
+	changed := s.newcomer.waiting(why)
+	if changed && s.config.OnClusterWait != nil {
+		s.config.OnClusterWait(why)
+	}
+	return changed
+}
+
 // findCluster returns the cluster that an empty directory joins, or nil if it bootstraps one.
 func (s *Starter) findCluster(ctx context.Context, member uint64) ([]byte, error) {
 	if len(s.config.Join) == 0 && !s.config.KnownToOthers {
@@ -121,7 +130,7 @@ func (s *Starter) awaitDialerOrAddress(ctx context.Context) ([]byte, error) {
 		if cluster != nil || err != nil || why == nil {
 			return cluster, err
 		}
-		if s.newcomer.waiting(why) {
+		if s.noteWait(why) {
 			s.config.Log.Warn("not creating a cluster", "error", why)
 		}
 	}
@@ -167,7 +176,7 @@ func (s *Starter) awaitCluster(ctx context.Context) ([]byte, error) {
 		if why == nil && probing.Err() == nil && s.presence.join(peer.GetClusterId()) {
 			return peer.GetClusterId(), nil
 		}
-		if why != nil && probing.Err() == nil && s.newcomer.waiting(why) {
+		if why != nil && probing.Err() == nil && s.noteWait(why) {
 			s.config.Log.Log(ctx, level, "waiting for a cluster to join", "address", s.config.Join, "error", why)
 		}
 		if !sleep(probing, transport.RedialEvery) {

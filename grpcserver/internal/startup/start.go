@@ -154,6 +154,8 @@ type Config struct {
 	KnownToOthers bool
 	// Listening says that the server accepts connections during Open.
 	Listening bool
+	// OnClusterWait is the server's option of this name. It may be nil.
+	OnClusterWait func(why error)
 
 	Network     transport.Network
 	Credentials transport.Credentials
