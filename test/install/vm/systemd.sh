@@ -4,6 +4,7 @@
 
 # Undoes all that a scenario may have done.
 wipe() {
+	wipe_jobs
 	systemctl stop dlm.service dlm-server.service
 	rpm -e --noscripts dlm
 	rpm -e --noscripts dlm-server
@@ -88,6 +89,29 @@ fresh_and_volumes() {
 	fails kill -0 "$before"
 	is '' find /etc/systemd /usr/lib/systemd -name 'dlm*.service'
 	test -d /srv/dlm/data
+}
+
+configure_server() { # LINE...
+	printf '%s\n' "$@" | install -D -m 644 /dev/stdin /etc/systemd/system/dlm-server.service.d/override.conf
+	systemctl daemon-reload
+}
+
+# The unit's hardening leaves the privileges that a drop-in grants.
+privileges() {
+	dpkg -i new/dlm-server_*.deb
+	export DLM_SERVER=127.0.0.1:443
+	start="ExecStart=/usr/bin/dlm-server --data /var/lib/dlm/data --listen $DLM_SERVER"
+	configure_server '[Service]' AmbientCapabilities=CAP_NET_BIND_SERVICE CPUSchedulingPolicy=rr ExecStart= "$start" \
+		'ExecStartPre=+sh -c "echo 4096 >/proc/sys/net/core/somaxconn"'
+	systemctl start dlm-server
+	dlm lock on-a-low-port -- true
+	grep ' /proc/sys ro,' "/proc/$(pid dlm)/mountinfo"
+
+	# Root reads another user's file.
+	echo 0123456789abcdef0123456789abcdef | install -D -m 600 -o nobody /dev/stdin /etc/dlm/secret
+	configure_server '[Service]' User=root ExecStart= "$start --peer-secret /etc/dlm/secret"
+	systemctl restart dlm-server
+	dlm lock as-root -- true
 }
 
 # Starts version 0.3 with a drop-in and an environment file. Without them, the port would differ.
@@ -302,7 +326,7 @@ upgrade_dpkg() {
 
 upgrade_dpkg_rebooted() {
 	export DLM_SERVER=127.0.0.1:50061
-	is active systemctl is-active dlm
+	eventually is active systemctl is-active dlm
 	dlm status | grep -F "$(cat VERSION)"
 	intact
 
