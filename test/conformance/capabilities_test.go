@@ -23,6 +23,7 @@ const (
 	hasShared
 	hasSemaphores
 	hasPools
+	hasNamedSlots
 	hasGroups
 	hasHoldLimits
 	hasExtend
@@ -58,6 +59,7 @@ const (
 	hasRawClock
 	endsAtOwnLimit
 	hasFake
+	playsOutages
 )
 
 var capabilityNames = map[string]capability{
@@ -66,6 +68,7 @@ var capabilityNames = map[string]capability{
 	"shared":             hasShared,
 	"semaphores":         hasSemaphores,
 	"pools":              hasPools,
+	"named-slots":        hasNamedSlots,
 	"several-locks":      hasGroups,
 	"hold-limit":         hasHoldLimits,
 	"extend":             hasExtend,
@@ -95,6 +98,7 @@ var capabilityNames = map[string]capability{
 	"raw-clock":          hasRawClock,
 	"ends-at-limit":      endsAtOwnLimit,
 	"fake":               hasFake,
+	"fake-outages":       playsOutages,
 }
 
 // parseCapabilities reads a driver's declaration.
@@ -121,6 +125,7 @@ func (c capability) names() string {
 
 var featureOfOp = map[string]capability{
 	"cancel": hasCancel, "slots": hasSemaphores, "extend": hasExtend,
+	"named_slots": hasNamedSlots, "mark_clean": hasNamedSlots, "mark_disabled": hasNamedSlots,
 	"observe": hasElections, "next": hasElections,
 	"append": hasAppends, "appends": hasAppends, "finish": ordersWrites,
 	"read": hasFiles, "list": hasFiles, "delete": hasFiles,
@@ -136,6 +141,7 @@ func featuresOf(c protocol.Command) capability {
 		hasShared:             c.Shared,
 		hasSemaphores:         c.Permits > 0,
 		hasPools:              c.Pool,
+		hasNamedSlots:         c.Select != nil,
 		hasGroups:             len(c.Also) > 0,
 		hasHoldLimits:         c.HoldLimit > 0,
 		hasMinimumHolds:       c.AtLeast > 0,

@@ -179,3 +179,17 @@ func failover(signal syscall.Signal) func(*run) {
 		}
 	}
 }
+
+// outageOnDemand has a fake play an outage, which fails new calls and ends no hold.
+func outageOnDemand(r *run) {
+	p := r.start(r.library) // the outage would affect other scenarios
+	a := p.actors(2)
+	h := a[0].acquire(theLock)
+	p.send(protocol.Command{Op: "begin_outage"}).ok()
+	a[1].ask(request{Lock: "other", Wait: try}).expect(protocol.Unavailable)
+	h.requireHeld()
+	p.send(protocol.Command{Op: "end_outage"}).ok()
+	a[1].acquire(request{Lock: "other", Wait: try}).release()
+	a[1].ask(request{Lock: "lock", Wait: try}).expect(protocol.Busy)
+	h.release()
+}

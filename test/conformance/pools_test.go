@@ -3,8 +3,10 @@ package conformance
 import "dlm/test/conformance/protocol"
 
 // changePool changes the pool "gpus" with one of the protocol's commands for a fake.
-func (r *run) changePool(op string, number uint64) {
-	name, admin := r.prefix+"gpus", r.cluster.admin
+func (r *run) changePool(op string, number uint64) { r.changePoolOf("gpus", op, number) }
+
+func (r *run) changePoolOf(pool, op string, number uint64) {
+	name, admin := r.prefix+pool, r.cluster.admin
 	if r.inFake() {
 		r.join(r.library).send(protocol.Command{Op: op, Number: number, Request: request{Lock: name}}).ok()
 		return

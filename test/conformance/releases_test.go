@@ -18,6 +18,9 @@ func (s *suite) missingInRelease(l *library) (missing capability) {
 	if s.isOfRelease(l, "0.3", "0.4", "0.5", "0.6") {
 		missing |= hasPools
 	}
+	if s.isOfRelease(l, "0.3", "0.4", "0.5", "0.6", "0.7", "0.8", "0.9") {
+		missing |= hasNamedSlots | playsOutages
+	}
 	if l.name == "java" && s.isOfRelease(l, "0.8") {
 		missing |= hasFake
 	}

@@ -266,6 +266,16 @@ var violations = map[string][]violation{
 			{"engine/Session.java", "audit.startIfNeeded();", ""},
 		}},
 	},
+	"R18": {
+		{"go", "drops-the-selector", "selectors", result, []edit{
+			{"named.go", "o.acquire.Selector += selector", ""},
+		}},
+	},
+	"R19": {
+		{"go", "clean-by-default", "slot-marks", result, []edit{
+			{"engine/named.go", "m.clean > m.joined", "m.clean >= m.joined"},
+		}},
+	},
 }
 
 // allBugs returns the violations and the other bugs.

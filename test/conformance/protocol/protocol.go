@@ -27,10 +27,12 @@
 //	revoke   lock                 revokes it
 //	expire   lock                 lets its holders lose it
 //	resize   lock, number         defines a pool, or sets its size
+//	apply    lock, inventory      defines a pool of named slots, or replaces its names and attributes
 //	disable  lock, number         disables a slot of the pool
 //	enable   lock, number         enables it
 //	remove   lock                 removes the pool
 //	read     lock                 the content of the file with this name: value
+//	begin_outage, end_outage      makes the fake unavailable, and available again
 package protocol
 
 // Command is one line to a driver.
@@ -51,6 +53,8 @@ type Command struct {
 	// RetryFor is the time after which the calls of a new client give up, in seconds.
 	RetryFor float64 `json:"retry_for,omitempty"`
 
+	Inventory []Slot `json:"inventory,omitempty"`
+
 	Texts []string          `json:"texts,omitempty"`
 	Env   map[string]string `json:"env,omitempty"`
 	Then  *Command          `json:"then,omitempty"`
@@ -70,6 +74,8 @@ type Request struct {
 	AtLeast   float64  `json:"at_least,omitempty"` // the minimum hold time
 	HoldLimit float64  `json:"hold_limit,omitempty"`
 	LockDelay float64  `json:"lock_delay,omitempty"`
+	// Select is a selector, and comes with Pool. An empty one is passed to the library too.
+	Select *string `json:"select,omitempty"`
 	// Background has the library release the lock without waiting.
 	Background bool `json:"release_in_background,omitempty"`
 	// Manual takes the lock with a call, and not with a block or a callback. Go and Java ignore it.
@@ -81,6 +87,14 @@ type Request struct {
 	// Cancellable announces a cancel. Blocking Python can interrupt only its main thread, so a
 	// process has at most one such acquire at a time.
 	Cancellable bool `json:"cancellable,omitempty"`
+}
+
+// Slot is a named slot.
+type Slot struct {
+	Number     uint64            `json:"number,omitempty"`
+	Name       string            `json:"name"`
+	Attributes map[string]string `json:"attributes,omitempty"`
+	Dirty      bool              `json:"dirty,omitempty"`
 }
 
 // Reply is one line from a driver.
@@ -100,6 +114,7 @@ type Reply struct {
 	Offsets []uint64 `json:"offsets,omitempty"`
 	Tokens  []string `json:"tokens,omitempty"` // decimal
 
+	NamedSlots   []Slot   `json:"named_slots,omitempty"`
 	Capabilities []string `json:"capabilities,omitempty"`
 }
 

@@ -61,6 +61,9 @@ func (h *hold) acquire(conn *connection, r protocol.Request) error {
 	if r.Pool {
 		opts = append(opts, client.Pool(), client.Weight(max(1, r.Weight)))
 	}
+	if r.Select != nil {
+		opts = append(opts, client.Select(*r.Select))
+	}
 	if len(r.Also) > 0 {
 		return h.acquireAll(session, append([]string{r.Lock}, r.Also...), opts)
 	}

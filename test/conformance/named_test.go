@@ -1,0 +1,219 @@
+package conformance
+
+// The scenarios of this file use a pool of named slots (R18, R19).
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"dlm/client"
+	"dlm/test/conformance/protocol"
+)
+
+const phonePool = "phones"
+
+// phones are numbered as the scenarios' inventories number them.
+var phones = map[string]protocol.Slot{
+	"pixel":  {Number: 0, Attributes: map[string]string{"os": "android", "nfc": "yes", "url": "adb://lab?port=1"}},
+	"galaxy": {Number: 1, Attributes: map[string]string{"os": "android", "room": "Büro 2"}},
+	"iphone": {Number: 2, Attributes: map[string]string{"os": "ios", "nfc": "yes"}},
+	"spare":  {Number: 3},
+}
+
+var anyPhone = request{Lock: phonePool, Pool: true}
+
+func phone(selector string) request { return request{Lock: phonePool, Pool: true, Select: &selector} }
+
+func twoOf(asked request) request {
+	asked.Weight = 2
+	return asked
+}
+
+// applyPhones replaces the inventory.
+func (r *run) applyPhones(names ...string) {
+	command := protocol.Command{Op: "apply", Request: request{Lock: r.prefix + phonePool}}
+	var specs []client.SlotSpec
+	for _, name := range names {
+		command.Inventory = append(command.Inventory, protocol.Slot{Name: name, Attributes: phones[name].Attributes})
+		specs = append(specs, client.SlotSpec{Name: name, Attributes: phones[name].Attributes})
+	}
+	if r.inFake() {
+		r.join(r.library).send(command).ok()
+		return
+	}
+	ctx, cancel := r.bounded(harness)
+	defer cancel()
+	_, err := r.cluster.admin.ApplyInventory(ctx, command.Lock, specs, client.PoolPrune())
+	r.must(harness, err)
+}
+
+// phoneUsers defines the pool, and returns n clients.
+func (r *run) phoneUsers(n int) []*actor {
+	r.applyPhones("pixel", "galaxy", "iphone")
+	return r.join(r.library).actors(n)
+}
+
+// requirePhones takes names, with the prefix "clean " for a slot that must not be dirty.
+func (h *hold) requirePhones(want ...string) *hold {
+	got := h.send("named_slots").ok().NamedSlots
+	same := slices.EqualFunc(got, want, func(s protocol.Slot, text string) bool {
+		name, clean := strings.CutPrefix(text, "clean ")
+		described := s.Number == phones[name].Number && maps.Equal(s.Attributes, phones[name].Attributes)
+		return s.Name == name && s.Dirty != clean && described
+	})
+	h.actor.run.require(same, result, "%s has the slots %+v, want %q", h.actor.name, got, want)
+	return h
+}
+
+func (h *hold) markClean() *hold {
+	h.send("mark_clean").ok()
+	return h
+}
+
+// markDisabled gives a reason whose 256th byte is inside a character.
+func (h *hold) markDisabled() *hold {
+	why := "no reply:" + strings.Repeat("é", 200)
+	h.actor.process.send(protocol.Command{Op: "mark_disabled", Hold: h.id, Text: why}).ok()
+	return h
+}
+
+// selectors takes slots by their attributes and names. No refusal may cost another lock of the session.
+func selectors(r *run) {
+	a := r.phoneUsers(1)[0]
+	bystander := a.acquire(theLock).requirePhones()
+	take := func(asked request, want ...string) {
+		a.acquire(asked).requirePhones(want...).release()
+		r.untilUnused(phonePool)
+	}
+	take(phone("os=ios"), "iphone")
+	take(phone("os=android,name!=pixel"), "galaxy")
+	take(phone("nfc="), "galaxy")
+	take(phone("room=Büro 2"), "galaxy")
+	take(phone("url=adb://lab?port=1"), "pixel")
+	take(twoOf(phone("nfc!=")), "pixel", "iphone")
+	take(anyPhone, "pixel")
+	for _, selector := range []string{"", "os", "os=ios,", "OS!=ios", "dirty!=1", "os!=\n", "os=palm"} {
+		a.ask(phone(selector)).expect(protocol.Invalid)
+	}
+	a.ask(phone(strings.Repeat("os=ios,", 8) + "os=ios")).expect(protocol.Invalid)
+	a.ask(twoOf(phone("os=ios"))).expect(protocol.Invalid)
+
+	unnamed := request{Lock: "gpus", Pool: true, Select: new("os!=ios")}
+	a.ask(unnamed).expect(protocol.NotFound)
+	r.changePool("resize", 1)
+	a.ask(unnamed).expect(protocol.Invalid)
+	plain := a.acquire(request{Lock: "gpus", Pool: true}).requirePhones()
+	plain.send("mark_clean").expect(protocol.Invalid)
+	plain.send("mark_disabled").expect(protocol.Invalid)
+	plain.release()
+	bystander.finish()
+}
+
+// namedQueue lets acquires pass a waiter, but only for the slots that it does not claim.
+func namedQueue(r *run) {
+	a := r.phoneUsers(4)
+	pixel := a[0].acquire(phone("name=pixel"))
+	heavy := a[1].enqueue(twoOf(phone("os=android")))
+	iphone := a[2].acquire(anyPhone).requirePhones("iphone")
+	light := a[3].enqueue(phone("name=galaxy"))
+	r.changeNamedPool("disable", "pixel") // the heavy waiter now claims nothing
+	light.granted().requirePhones("galaxy").release()
+	r.changeNamedPool("enable", "pixel")
+	pixel.release()
+	heavy.granted().requirePhones("pixel", "galaxy").markClean().release()
+
+	whole := a[0].enqueue(request{Lock: phonePool})
+	behind := a[3].enqueue(anyPhone)
+	iphone.release()
+	whole.granted().requirePhones().release()
+	behind.granted().requirePhones("pixel").release()
+}
+
+func (r *run) changeNamedPool(op, slot string) { r.changePoolOf(phonePool, op, phones[slot].Number) }
+
+// changedInventory removes and adds slots under waiters. A name keeps its number and its mark.
+func changedInventory(r *run) {
+	a := r.phoneUsers(3)
+	a[0].acquire(phone("os=ios")).markClean().release()
+	r.changeNamedPool("disable", "galaxy")
+	removed, served := a[1].enqueue(phone("name=galaxy")), a[2].enqueue(phone("nfc="))
+	r.applyPhones("spare", "iphone", "pixel")
+	removed.expect(protocol.Invalid)
+	served.granted().requirePhones("spare").release()
+	r.untilUnused(phonePool)
+	a[0].acquire(twoOf(anyPhone)).requirePhones("pixel", "clean iphone").release()
+}
+
+// ownSelectors asks for a free slot while many callers of the same client wait for another.
+func ownSelectors(r *run) {
+	a := r.phoneUsers(1)[0]
+	first := a.acquire(phone("os=ios"))
+	queue := []*attempt{a.enqueue(phone("os=ios"))}
+	for range 11 {
+		queue = append(queue, a.ask(phone("os=ios")))
+	}
+	r.until(progress, func() string {
+		_, waiters := r.labels(phonePool)
+		return unless(len(waiters) >= 8, "%d waiters are in the queue", len(waiters))
+	})
+	a.acquire(phone("name=galaxy")).requirePhones("galaxy").release()
+	a.acquire(anyPhone).requirePhones("pixel").release()
+	first.release()
+	together(r, queue, func(at *attempt) { at.granted().requirePhones("iphone").release() })
+}
+
+// slotMarks releases a slot as clean, without a report, after a loss, and as disabled.
+func slotMarks(r *run) {
+	a, ios := r.phoneUsers(2), phone("os=ios")
+	a[0].acquire(ios).requirePhones("iphone").markClean().markClean().release()
+	silent := a[0].acquire(ios).requirePhones("clean iphone")
+	silent.release()
+	silent.send("mark_clean").expect(protocol.Lost, protocol.Invalid, protocol.Other)
+
+	revoked := a[0].acquire(ios).requirePhones("iphone").markClean()
+	r.revoke(revoked)
+	revoked.send("release").expect("", protocol.Lost)
+
+	broken := a[0].acquire(ios).requirePhones("iphone")
+	waiter := a[1].enqueue(ios)
+	broken.markDisabled().release()
+	r.requireDisabled(waiter).requirePhones("iphone").release()
+}
+
+// requireDisabled checks that a waiter gets the released iPhone only once it has been enabled.
+func (r *run) requireDisabled(waiter *attempt) *hold {
+	r.until(noOrphans, func() string {
+		holders, _ := r.labels(phonePool)
+		r.require(!slices.Contains(holders, waiter.actor.name), result, "%s got a disabled slot", waiter.actor.name)
+		return unless(len(holders) == 0, "the slot is held by %q", holders)
+	})
+	r.changeNamedPool("enable", "iphone")
+	return waiter.granted()
+}
+
+// marksAtClose closes a client whose holder has marked its slot.
+func marksAtClose(r *run) {
+	a := r.phoneUsers(2)
+	h := a[0].acquire(phone("os=ios")).markClean().markDisabled()
+	waiter := a[1].enqueue(phone("os=ios"))
+	signal, closing := h.send("lost"), a[0].beginClose()
+	signal.ok()
+	h.send("release").expect("", protocol.Lost, protocol.Other)
+	closing.ok()
+	r.requireDisabled(waiter).requirePhones("clean iphone").release()
+}
+
+// withoutNamedSlots sends a selector to a cluster that has only plain pools.
+func withoutNamedSlots(r *run) {
+	r.ownCluster(clusterSpec{program: r.server, size: 1, flags: []string{"--compatible-with", "0.9"}})
+	_, err := r.cluster.admin.SetPoolSize(r.ctx, r.prefix+phonePool, 100)
+	r.must(harness, err)
+	together(r, r.librariesWith(hasNamedSlots), func(l *library) {
+		a := r.join(l).actor("client", forever)
+		bystander := a.acquire(request{Lock: l.name})
+		a.ask(phone("os!=ios")).expect(protocol.TooOld)
+		a.acquire(anyPhone).requirePhones().release()
+		bystander.finish()
+	})
+}
