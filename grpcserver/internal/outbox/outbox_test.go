@@ -226,3 +226,10 @@ func TestAfterDoneRunsOnceWhicheverComesFirst(t *testing.T) {
 		})
 	}
 }
+
+func TestReadBytesCountsAnInventory(t *testing.T) {
+	pool := &dlmv1.PoolInfo{Inventory: []*dlmv1.SlotRange{{Count: 1, Named: &dlmv1.NamedSlot{Name: "a"}}}}
+	if got := ReadBytes(&dlmv1.ReadAnswer{Pools: []*dlmv1.PoolInfo{pool}}); got < dlmv1.MessageFootprint {
+		t.Errorf("got %d bytes, want at least %d", got, dlmv1.MessageFootprint)
+	}
+}

@@ -13,7 +13,11 @@ const tinyRead = 512
 func ReadBytes(a *dlmv1.ReadAnswer) int {
 	const listFactor = 3
 	data := len(a.GetData())
-	return data + listFactor*(a.SizeVT()-data)
+	bytes := data + listFactor*(a.SizeVT()-data)
+	for _, p := range a.GetPools() { // a short name takes more than ten times its encoding
+		bytes += dlmv1.MessageFootprint * len(p.GetInventory())
+	}
+	return bytes
 }
 
 // admitReads reserves memory for the reads in a frame, unless little is unsent. If there is none it
