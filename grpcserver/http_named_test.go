@@ -35,6 +35,7 @@ func TestHTTPNamedSlotsAreDescribedEverywhere(t *testing.T) {
 		b := u.batcher("batch")
 		b.expect(op(1, "acquire", "lock", "phones", "selector", "name!=iphone"), 202, "")
 		u.get(phonesLock).wantParts(t, 200, dirtyPixel, `"selector":"name!=iphone"`, `"named":true`)
+		u.get("/v1/locks?find=pixel").wantParts(t, 200, `"found":true`)
 		b.expect(op(2, "acquire", "lock", "phones", "selector", "name=iphone"), 200, "")
 		u.must(phonesLock+"/release", held.with(fields{"token": held.Token, "exit_status": 0}))
 		u.post("/v1/batch/poll", b.pollOf(0)).wantParts(t, 200, dirtyPixel)

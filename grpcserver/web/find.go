@@ -16,7 +16,7 @@ const (
 
 type locksIn struct {
 	pageIn
-	Find    string `json:"find" doc:"Return only locks with this text in their name or in a holder's or waiter's label or principal, or locks of the session with this ID."`
+	Find    string `json:"find" doc:"Return only locks with this text in their name, in a held slot's name or in a holder's or waiter's label or principal, or locks of the session with this ID."`
 	Waiters number `json:"waiters" doc:"Return only locks with at least this many waiters."`
 	readableIn
 	Parties number `json:"parties" doc:"With readable: list at most this many holders, and as many waiters, of each lock, up to 1000. find searches only those."`
@@ -27,8 +27,17 @@ func (in *locksIn) fits(l *dlmv1.LockInfo) bool {
 		return false
 	}
 	return contains(l.GetLock(), in.Find) ||
-		slices.ContainsFunc(l.GetHolders(), func(x *dlmv1.Holder) bool { return isOf(x, in.Find) }) ||
+		slices.ContainsFunc(l.GetHolders(), in.findsHolder) ||
 		slices.ContainsFunc(l.GetWaiters(), func(x *dlmv1.Waiter) bool { return isOf(x, in.Find) })
+}
+
+func (in *locksIn) findsHolder(x *dlmv1.Holder) bool {
+	return isOf(x, in.Find) || namesContain(x.GetSlots(), in.Find)
+}
+
+func namesContain(slots []*dlmv1.SlotRange, find string) bool {
+	inName := func(r *dlmv1.SlotRange) bool { return contains(r.GetNamed().GetName(), find) }
+	return dlmv1.HasNames(slots) && slices.ContainsFunc(slots, inName)
 }
 
 // marked describes a lock, and marks the holders and waiters that the search has found.
@@ -38,7 +47,7 @@ func (in *locksIn) marked(l *dlmv1.LockInfo, stamp uint64) lockInfo {
 		return v
 	}
 	for i, x := range l.GetHolders() {
-		v.Holders[i].Found = isOf(x, in.Find)
+		v.Holders[i].Found = in.findsHolder(x)
 	}
 	for i, x := range l.GetWaiters() {
 		v.Waiters[i].Found = isOf(x, in.Find)

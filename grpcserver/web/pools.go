@@ -1,8 +1,6 @@
 package web
 
 import (
-	"slices"
-
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/internal/holdend"
 )
@@ -81,7 +79,7 @@ func (h *Handler) pools(c *call, in *poolsIn) (*poolsOut, error) {
 				return 0, false, nil
 			}
 			list.After = p.GetPool()
-			if poolContains(p, in.Find) {
+			if contains(p.GetPool(), in.Find) || namesContain(p.GetInventory(), in.Find) {
 				found = append(found, p)
 			}
 		}
@@ -98,11 +96,6 @@ func (h *Handler) pools(c *call, in *poolsIn) (*poolsOut, error) {
 		out.Next = list.After
 	}
 	return out, nil
-}
-
-func poolContains(p *dlmv1.PoolInfo, text string) bool {
-	inName := func(r *dlmv1.SlotRange) bool { return contains(r.GetNamed().GetName(), text) }
-	return contains(p.GetPool(), text) || slices.ContainsFunc(p.GetInventory(), inName)
 }
 
 // poolPage converts as many pools as pageSlots allows.

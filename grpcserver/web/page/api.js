@@ -66,7 +66,7 @@ export async function proxyRefuses(candidate) {
   return response?.status === unauthorized && /\b(basic|digest|negotiate|ntlm)\b/i.test(challenge);
 }
 
-/** @typedef {Record<string, string | number | boolean | undefined>} Fields */
+/** @typedef {Record<string, string | string[] | number | boolean | undefined>} Fields */
 
 /**
  * @param {string} path

@@ -1,6 +1,7 @@
 // Holds and waits in words.
 
-import { count, duration } from "./format.js";
+import { el } from "./dom.js";
+import { count, duration, slotList } from "./format.js";
 import { who } from "./links.js";
 import { commaList, muted } from "./widgets.js";
 
@@ -47,11 +48,29 @@ export function modeOf(lock) {
 }
 
 /** @param {Waiter} waiter */
-export function wishOf({ upgrade, weight, mode, slots_below, together }) {
+export function wishOf({ upgrade, weight, mode, slots_below, selector, together }) {
   if (upgrade) return "upgrade";
   const wish = weight ? count(weight, "slot") : mode;
+  if (selector) return `${wish} with ${selector}`;
   const range = slots_below ? ` below ${slots_below}` : "";
   return wish + range + (together ? `, one of ${together} locks` : "");
+}
+
+const mostNames = 20;
+
+/** @type {(slots: NamedSlot[]) => Content} */
+export function slotNames(slots) {
+  const names = slots.slice(0, mostNames).map(({ name }) => el("bdi.slot-name", {}, name));
+  return commaList(names, slots.length);
+}
+
+/**
+ * Lists a hold's slots, by name if they have one. It returns undefined without slots.
+ * @type {(hold: Holder | EndedHold) => Content}
+ */
+export function heldSlots({ slots, named_slots: named }) {
+  if (named) return [named.length === 1 ? "slot " : "slots ", slotNames(named)];
+  return slots && slotList(slots);
 }
 
 /** @type {(lock: LockState) => Content} */

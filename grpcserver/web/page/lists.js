@@ -2,13 +2,13 @@
 
 import { asFailure, Failure, get } from "./api.js";
 import { el } from "./dom.js";
-import { date, duration, lasted, slotList } from "./format.js";
+import { date, duration, lasted } from "./format.js";
 import { byName, downloadOf, memberName, problemOf, roleOf, silenceOf } from "./health.js";
-import { failed, heldBy, longestWait, modeOf, nextWaiter, waiterCount, whatIsRecorded } from "./holds.js";
+import { failed, heldBy, heldSlots, longestWait, modeOf, nextWaiter, waiterCount, whatIsRecorded } from "./holds.js";
 import { labelOf, linked, lockLink, plain, principal, who } from "./links.js";
 import { blockedBy } from "./obstacles.js";
 import { addressOf } from "./route.js";
-import { freeSlots, slotMeter, usageOf } from "./slots.js";
+import { freeSlots, sizeOf, slotMeter, usageOf } from "./slots.js";
 import { age, badge, card, commaList, empty, muted, table } from "./widgets.js";
 
 /** @type {Column<{lock: string, pool?: Pool}>} */
@@ -22,7 +22,7 @@ function namedWaiters(lock) {
   const next = nextWaiter(lock);
   const queue = [next, ...lock.waiters.filter((waiter) => waiter !== next)];
   const found = queue.filter((waiter) => waiter.found);
-  if (found.length === 0) return [muted("next: "), who(next)];
+  if (found.length === 0) return [muted(lock.pool?.named ? "oldest: " : "next: "), who(next)];
   const named = found.slice(0, 3).map((waiter) => [who(waiter), muted(` is number ${queue.indexOf(waiter) + 1}`)]);
   return commaList(named, found.length);
 }
@@ -116,7 +116,7 @@ const waits = {
 /** @type {List<Pool>} */
 const pools = {
   title: "Pools",
-  hint: "Search pools by name",
+  hint: "Search pools and slots by name",
   empty: "No pools are defined.",
   async load({ find, limit }) {
     const page = await get("pools", { find, limit });
@@ -128,7 +128,7 @@ const pools = {
   columns: [
     { title: "Pool", show: (p) => lockLink(p.pool, p), order: (p) => p.pool },
     { title: "Slots", show: (p) => [slotMeter(p), muted(usageOf(p))] },
-    { title: "Size", show: (p) => String(p.size), order: (p) => p.size, short: true },
+    { title: "Size", show: (p) => String(sizeOf(p)), order: sizeOf, short: true },
     { title: "Free", show: (p) => String(freeSlots(p)), order: freeSlots, short: true },
     figure(
       "Waiters",
@@ -183,7 +183,7 @@ const loadHistory =
 /** @type {List<EndedHold>} */
 export const history = {
   title: "History",
-  hint: "Search history by lock, label or session",
+  hint: "Search history by lock, slot, label or session",
   empty: `No ended holds. ${whatIsRecorded}`,
   load: loadHistory(false),
   key: (h) => h.token,
@@ -194,7 +194,7 @@ export const history = {
     { title: "Held by", show: who, order: labelOf },
     { title: "Ended", show: (h) => date(h.ended), order: (h) => Date.parse(h.ended ?? "") || 0, short: true },
     figure("Held for", (h) => h.held_seconds, lasted),
-    optional({ title: "Held", show: (h) => h.slots && slotList(h.slots) }),
+    optional({ title: "Held", show: heldSlots }),
     optional({
       title: "Exit status",
       show: (h) => h.exit_status?.toString(),

@@ -2,13 +2,25 @@
 
 import { asFailure, Failure, get, getLock } from "./api.js";
 import { el } from "./dom.js";
-import { count, duration, slotList } from "./format.js";
-import { holderCount, modeOf, nextWaiter, skippedRun, stateOf, waiterCount, wishOf } from "./holds.js";
+import { count, duration } from "./format.js";
+import {
+  heldSlots,
+  holderCount,
+  modeOf,
+  nextWaiter,
+  skippedRun,
+  slotNames,
+  stateOf,
+  waiterCount,
+  wishOf,
+} from "./holds.js";
+import { inventoryCard } from "./inventoryview.js";
 import { labelOf, linked, plain, sessionLink, who } from "./links.js";
 import { blockedBy, howToUnblock, whyBlocked } from "./obstacles.js";
 import { covers } from "./permissions.js";
 import { poolButtons, slotCard } from "./poolview.js";
 import { revokeAllButton, revokeButton } from "./revoke.js";
+import { sizeOf } from "./slots.js";
 import { mostBars, timeline, timelineLegend } from "./timeline.js";
 import { age, badge, card, empty, facts, footnote, muted, notice, table } from "./widgets.js";
 
@@ -48,30 +60,47 @@ function lockView(lock, past, may, asPool) {
       asPool && !lock.pool && notice("", "No pool of this name is defined."),
       lock.pool?.blocked &&
         notice("amber", el("b", {}, "The pool is blocked. "), whyBlocked(lock.pool), " ", howToUnblock),
-      el(
-        "div.columns.reversed",
-        {},
-        el(
-          "div.stack",
-          {},
-          obstacle(lock),
-          lock.pool && slotCard(lock, lock.pool, mayChange),
-          holders(lock, mayRevoke),
-        ),
-        el("div.stack", {}, queue(lock), history),
-      ),
+      cards(lock, history, { mayChange, mayRevoke }),
     ],
   };
 }
 
+/**
+ * Arranges the cards. Attributes and selectors need the full width.
+ * @type {(lock: LockState, history: Content, may: {mayChange: boolean, mayRevoke: boolean}) => Content}
+ */
+function cards(lock, history, { mayChange, mayRevoke }) {
+  const { pool } = lock;
+  const held = holders(lock, mayRevoke);
+  if (pool?.named) {
+    const columns = el("div.columns.reversed", {}, held, history);
+    return el("div.stack.named", {}, obstacle(lock), inventoryCard(lock, pool, mayChange), queue(lock), columns);
+  }
+  return el(
+    "div.columns.reversed",
+    {},
+    el("div.stack", {}, obstacle(lock), pool && slotCard(lock, pool, mayChange), held),
+    el("div.stack", {}, queue(lock), history),
+  );
+}
+
 /** @param {LockState} lock */
 function kindOf({ pool, permits }) {
-  if (pool) return pool.in_service > 0 ? `pool of ${pool.size}` : "paused pool";
+  if (pool) return pool.in_service > 0 ? `pool of ${sizeOf(pool)}` : "paused pool";
   return permits ? "semaphore" : "lock";
 }
 
 /** @type {(lock: LockState) => Content} */
 function obstacle(lock) {
+  if (lock.waiters.length > 0 && lock.pool?.named) {
+    const others = "Each waiter claims only slots that it matches. Open a waiter to see what blocks it.";
+    return notice(
+      "",
+      el("b", {}, "The oldest waiter is blocked by "),
+      blockedBy(lock),
+      waiterCount(lock) > 1 && [el("br"), others],
+    );
+  }
   if (lock.waiters.length > 0) {
     const behind = waiterCount(lock) - 1;
     return notice(
@@ -105,7 +134,8 @@ function holders(lock, mayRevoke) {
       stateOf(hold) && el("p", {}, badge(stateOf(hold), hold.revoked ? "red" : "amber")),
       facts({
         "Held for": [age(hold.age_seconds), muted(leaseOf(hold))],
-        Holds: hold.slots ? slotList(hold.slots) : hold.weight !== undefined && count(hold.weight, "slot"),
+        Holds: heldSlots(hold) ?? (hold.weight !== undefined && count(hold.weight, "slot")),
+        "Dirty at grant": dirtySlots(hold),
         "Skipped runs": skippedRun(hold),
         Value: hold.value ? linked(hold.value) : hold.value_base64 && [hold.value_base64, muted(" (base64)")],
         Token: el("span.id", {}, hold.token),
@@ -119,6 +149,14 @@ function holders(lock, mayRevoke) {
     entries.length > 0 ? entries : empty("Nobody holds it."),
     remainder(lock.unlisted_holders, "holder"),
   );
+}
+
+/** @param {Holder} hold */
+function dirtySlots({ named_slots: slots }) {
+  if (!slots) return "";
+  const dirty = slots.filter((slot) => slot.dirty);
+  if (dirty.length === 0) return "no";
+  return dirty.length === slots.length ? "yes" : slotNames(dirty);
 }
 
 /** @param {Holder} hold */

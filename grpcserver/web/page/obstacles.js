@@ -34,7 +34,12 @@ function causes(obstacle, pool) {
   const { missing_slots = 0, missing_slots_ahead = 0 } = obstacle;
   const lack = missing_slots_ahead > 0 && `, ${missing_slots_ahead} more than are in service`;
   const parts = [
-    behind && ["the earlier waiter ", who(behind), muted(` (wants ${wishOf(behind)}`, lack, ")")],
+    behind && [
+      pool?.named && "the claim of ",
+      "the earlier waiter ",
+      who(behind),
+      muted(" (wants ", plain(wishOf(behind)), lack, ")"),
+    ],
     holders.length > 0 && commaList(holders.map(holderName), holders.length + unlisted_holders),
     delay_seconds > 0 && `a lock-delay after a lost hold, for another ${duration(delay_seconds)}`,
     missing_slots > 0 && shortage(missing_slots, pool),
@@ -45,7 +50,8 @@ function causes(obstacle, pool) {
 /** @type {(missing: number, pool?: Pool) => string} */
 function shortage(missing, pool) {
   if (pool?.in_service === 0) return "the paused pool, which has no slot in service";
-  return `slots that are out of service: it needs ${count(missing, "more slot")}`;
+  const slots = pool?.named ? "matching slots" : "slots";
+  return `${slots} that are out of service: it needs ${count(missing, "more slot")}`;
 }
 
 /** @param {Pool} pool which is blocked */

@@ -119,7 +119,7 @@ function longestWaits(overview) {
       [lockLink(lock.lock, lock.pool), " ", badge(count(waiterCount(lock), "waiter"), "blue")],
       el("b", {}, age(longestWait(lock))),
       [muted("Blocked by "), blockedBy(lock)],
-      [muted("Next is "), who(nextWaiter(lock))],
+      [muted(lock.pool?.named ? "The oldest is " : "Next is "), who(nextWaiter(lock))],
     ),
   );
   const unlisted = counts.contended - contended.length;

@@ -71,7 +71,7 @@ function effectOf(lock, { size = lock.pool?.size ?? 0, disabled = disabledSlots(
 }
 
 /** @type {(lock: LockState, verb: string, body: import("./api.js").Fields, done: string) => Promise<string>} */
-async function change(lock, verb, body, done) {
+export async function change(lock, verb, body, done) {
   const { rejected_waiters: rejected } = await post(`pools/${verb}`, lock.lock, body);
   return rejected ? `${done} ${count(rejected, "waiter was", "waiters were")} rejected.` : done;
 }
@@ -136,7 +136,9 @@ export const removePool = (lock) => ({
   verb: "Remove",
   dangerous: true,
   fields: nameField(),
-  effect: () =>
+  effect: () => [
     el("p", {}, "Nobody holds or awaits it. Jobs that ask for this pool will fail until it is defined again."),
+    lock.pool?.named && el("p", {}, "Its inventory is deleted, with the marks of its slots."),
+  ],
   run: ({ by }) => change(lock, "remove", { by }, "The pool is removed."),
 });

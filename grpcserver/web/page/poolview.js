@@ -2,12 +2,11 @@
 
 import { actionButton, confirmAction } from "./confirm.js";
 import { el } from "./dom.js";
-import { date } from "./format.js";
 import { labelOf, plain } from "./links.js";
 import { disableSlot, enableSlot, removePool, setSize } from "./poolactions.js";
 import { addressOf } from "./route.js";
-import { slotsOf, tallyOf } from "./slots.js";
-import { card, empty, legend, muted } from "./widgets.js";
+import { originOf, slotsOf, tallyOf } from "./slots.js";
+import { card, empty, legend } from "./widgets.js";
 
 /** A larger grid has only numbers, and the keyboard skips it: the buttons around it do the same. */
 const mostLabeled = 24;
@@ -19,8 +18,8 @@ export function poolButtons(lock) {
   if (!lock.pool) return actionButton("Define as a pool…", () => setSize(lock));
   const idle = lock.holders.length + lock.waiters.length === 0;
   return [
-    actionButton("Resize…", () => setSize(lock)),
-    actionButton("Disable a slot…", () => disableSlot(lock)),
+    !lock.pool.named && actionButton("Resize…", () => setSize(lock)),
+    !lock.pool.named && actionButton("Disable a slot…", () => disableSlot(lock)),
     idle && actionButton("Remove…", () => removePool(lock)),
   ];
 }
@@ -84,13 +83,11 @@ function vacantTile({ number, state, disabled }, dense, change) {
 
 /** @type {(lock: LockState, record: DisabledSlot, editable: boolean) => Content} */
 function disabledEntry(lock, record, editable) {
-  const { slot, why, by, by_client, since } = record;
-  const author = [by_client, by].filter(Boolean).join(": ");
-  const origin = muted("Disabled", author && [" by ", plain(author)], since && ` on ${date(since)}`);
+  const { slot, why } = record;
   return el(
     "div.entry.spread",
     { "data-key": String(slot) },
-    el("div", {}, el("p", {}, el("b", {}, `Slot ${slot} `), plain(why ?? "")), origin),
+    el("div", {}, el("p", {}, el("b", {}, `Slot ${slot} `), plain(why ?? "")), originOf(record)),
     editable && actionButton("Enable…", () => enableSlot(lock, record)),
   );
 }

@@ -4,7 +4,7 @@ import { asFailure, Failure, post } from "./api.js";
 import { actionButton, affected, field, named, nameField } from "./confirm.js";
 import { el } from "./dom.js";
 import { duration } from "./format.js";
-import { holderCount, stateOf } from "./holds.js";
+import { heldSlots, holderCount, stateOf } from "./holds.js";
 import { labelOf, plain } from "./links.js";
 import { muted } from "./widgets.js";
 
@@ -45,10 +45,18 @@ function formFor(stage) {
 const bodyOf = ({ why, by, now }) => ({ why, by, now: Boolean(now) });
 
 /** @param {Holder} hold */
-const holdLine = (hold) => [named(hold), muted(` ${stateOf(hold) || `held for ${duration(hold.age_seconds)}`}`)];
+const holdLine = (hold) => [
+  named(hold),
+  hold.named_slots && [" with ", heldSlots(hold), ","],
+  muted(` ${stateOf(hold) || `held for ${duration(hold.age_seconds)}`}`),
+];
 
-/** @type {(lock: LockState) => Content} */
-const successor = ({ waiters }) => waiters.length > 0 && el("p", {}, "Next in the queue is ", named(waiters[0]), ".");
+/**
+ * In a named pool, the first waiter may want other slots.
+ * @type {(lock: LockState) => Content}
+ */
+const successor = ({ waiters, pool }) =>
+  !pool?.named && waiters.length > 0 && el("p", {}, "Next in the queue is ", named(waiters[0]), ".");
 
 /** @type {(lock: LockState, holds: Holder[]) => Action} */
 function revokeHolds(lock, holds) {

@@ -2,8 +2,8 @@
 
 import { asFailure, Failure, get } from "./api.js";
 import { el } from "./dom.js";
-import { count, duration, slotList } from "./format.js";
-import { stateOf, waiterCount, whatIsRecorded, wishOf } from "./holds.js";
+import { count, duration } from "./format.js";
+import { heldSlots, stateOf, waiterCount, whatIsRecorded, wishOf } from "./holds.js";
 import { labelOf, linked, lockLink, plain } from "./links.js";
 import { history } from "./lists.js";
 import { blockedBy } from "./obstacles.js";
@@ -96,7 +96,7 @@ function about(client, session) {
 /** @param {SessionLocks["waits"][number]} wait */
 function waitEntry({ lock, own, position }) {
   const place = position
-    ? `number ${position} of ${waiterCount(lock)} in the queue`
+    ? `number ${position} of ${waiterCount(lock)} ${lock.pool?.named ? "by arrival" : "in the queue"}`
     : count(waiterCount(lock), "waiter");
   return el(
     "div.entry",
@@ -116,7 +116,7 @@ function waitEntry({ lock, own, position }) {
 /** @type {(hold: SessionLocks["holds"][number], may: Permitted) => Content} */
 function holdEntry({ lock, own }, may) {
   const waiters = waiterCount(lock) > 0 && badge(count(waiterCount(lock), "waiter"), "blue");
-  const state = stateOf(own) || [own.slots ? slotList(own.slots) : own.mode, ", held for ", age(own.age_seconds)];
+  const state = stateOf(own) || [heldSlots(own) ?? own.mode, ", held for ", age(own.age_seconds)];
   return el(
     "div.entry.spread",
     { "data-key": own.token },

@@ -1,6 +1,9 @@
 // The states of a pool's slots.
 
 import { el } from "./dom.js";
+import { date } from "./format.js";
+import { plain } from "./links.js";
+import { muted } from "./widgets.js";
 
 export const slotStates = /** @type {const} */ (["held", "free", "draining", "disabled"]);
 
@@ -14,6 +17,7 @@ export function slotsOf(pool) {
   const held = new Set(pool.held);
   const records = new Map(pool.disabled.map((record) => [record.slot, record]));
   const numbers = new Set([...Array(pool.size).keys(), ...held, ...records.keys()]);
+  for (const number of pool.vacant ?? []) numbers.delete(number);
   return [...numbers]
     .sort((a, b) => a - b)
     .map((number) => {
@@ -22,6 +26,15 @@ export function slotsOf(pool) {
       if (inService) return { number, state: held.has(number) || pool.exclusive ? "held" : "free" };
       return { number, state: held.has(number) ? "draining" : "disabled", disabled };
     });
+}
+
+/** @param {Pool} pool */
+export const sizeOf = (pool) => pool.size - (pool.vacant?.length ?? 0);
+
+/** @param {DisabledSlot} record */
+export function originOf({ by, by_client, since }) {
+  const author = [by_client, by].filter(Boolean).join(": ");
+  return muted("Disabled", author && [" by ", plain(author)], since && ` on ${date(since)}`);
 }
 
 /** @param {Pool} pool */

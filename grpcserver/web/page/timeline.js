@@ -1,9 +1,9 @@
 // The holds of one lock on a time axis. Times are milliseconds by the leader's clock.
 
 import { el } from "./dom.js";
-import { clock, date, lasted, slotList } from "./format.js";
-import { failed, stateOf, whatIsRecorded } from "./holds.js";
-import { labelOf, who } from "./links.js";
+import { clock, date, lasted } from "./format.js";
+import { failed, heldSlots, stateOf, whatIsRecorded } from "./holds.js";
+import { labelOf, plain, who } from "./links.js";
 import { addressOf } from "./route.js";
 import { empty, footnote, legend } from "./widgets.js";
 
@@ -42,7 +42,7 @@ export function timeline(lock, { history, now, next }) {
   const lanes = lock.pool ? slotLanes(bars, scale) : [];
   return [
     el(
-      lanes.length > 0 ? "div.timeline.by-slot" : "div.timeline",
+      lanes.length > 0 ? `div.timeline.by-slot.${lock.pool?.named ? "by-name" : ""}` : "div.timeline",
       {},
       axis(first, last, scale),
       lanes,
@@ -82,11 +82,19 @@ function endedBar(hold, now) {
 const placed = (from, to, scale) => `left: min(${scale(from)}%, 100% - 4px); width: ${scale(to) - scale(from)}%`;
 
 /**
+ * A number may have passed to another device, so a lane belongs to a name.
+ * @type {(hold: Holder | EndedHold) => {number: number, name: string}[]}
+ */
+const lanesOf = ({ slots = [], named_slots }) =>
+  named_slots ?? slots.map((number) => ({ number, name: `Slot ${number}` }));
+
+/**
  * Draws a row for each slot that these holds have used, so that a slot whose jobs fail stands out.
  * @type {(bars: Bar[], scale: Scale) => Content[]}
  */
 function slotLanes(bars, scale) {
-  const slots = [...new Set(bars.flatMap(({ hold }) => hold.slots ?? []))].sort((a, b) => a - b);
+  const used = bars.flatMap((bar) => lanesOf(bar.hold).map(({ number, name }) => ({ number, name, bar })));
+  const slots = [...new Set(used.sort((a, b) => a.number - b.number).map(({ name }) => name))];
   /** @param {Bar} bar */
   const link = ({ hold, kind, from, to, outcome, times }) =>
     el(`a.bar.${kind}`, {
@@ -97,13 +105,9 @@ function slotLanes(bars, scale) {
       tabindex: "-1", // the rows below have the same links
     });
   const lanes = slots.slice(0, mostLanes).map((slot) => {
-    const own = bars.filter(({ hold }) => hold.mode === "exclusive" || hold.slots?.includes(slot));
-    return el(
-      "div.lane",
-      { "data-key": `slot ${slot}` },
-      el("small", {}, `Slot ${slot}`),
-      el("div.track", {}, own.map(link)),
-    );
+    const users = used.filter(({ name }) => name === slot).map(({ bar }) => bar);
+    const own = bars.filter((bar) => bar.hold.mode === "exclusive" || users.includes(bar));
+    return el("div.lane", { "data-key": slot }, el("small", {}, plain(slot)), el("div.track", {}, own.map(link)));
   });
   return slots.length > mostLanes ? [lanes, el("p.muted", {}, "Higher slots have no row.")] : lanes;
 }
@@ -117,7 +121,7 @@ function barRow({ hold, kind, from, to, wait, outcome, times }, scale) {
     { "data-key": hold.token },
     el("div.track", {}, wait > 0 && span("span.wait", from - wait, from), span("span.bar", from, to)),
     el("p", {}, who(hold), " ", el("bdi.outcome", {}, outcome)),
-    el("small.muted", {}, `${times}, ${hold.slots ? slotList(hold.slots) : hold.mode}, token ${hold.token}`),
+    el("small.muted", {}, `${times}, `, heldSlots(hold) ?? hold.mode, `, token ${hold.token}`),
   );
 }
 

@@ -18,6 +18,7 @@ interface Party extends Client {
 interface Holder extends Party {
   token: string;
   slots?: number[];
+  named_slots?: NamedSlot[];
   value?: string;
   value_base64?: string;
   lease_seconds?: number;
@@ -31,6 +32,7 @@ interface Holder extends Party {
 interface Waiter extends Party {
   timeout_seconds?: number;
   slots_below?: number;
+  selector?: string;
   upgrade?: boolean;
   together?: number;
   blocked_by?: { obstacles: Obstacle[]; hidden?: boolean; truncated?: boolean };
@@ -71,6 +73,17 @@ interface Pool {
   blocked?: boolean;
   missing_slots?: number;
   disabled: DisabledSlot[];
+  named?: boolean;
+  /** Only in the list of pools. */
+  inventory?: NamedSlot[];
+  vacant?: number[];
+}
+
+interface NamedSlot {
+  number: number;
+  name: string;
+  attributes: Record<string, string>;
+  dirty: boolean;
 }
 
 interface DisabledSlot {
@@ -104,6 +117,7 @@ interface EndedHold extends Client {
   mode: string;
   token: string;
   slots?: number[];
+  named_slots?: NamedSlot[];
   began?: string;
   ended?: string;
   held_seconds: number;
