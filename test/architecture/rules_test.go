@@ -217,7 +217,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/...", why: "the server's shell runs a replica on a disk behind gRPC; it must not reach past the replica into raft, nor know clients or the simulator",
-		ours:   []string{memberid, api, refusal, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, secrets, slewed, steady, textfile, holdend, deadlock, testhook},
+		ours:   []string{memberid, api, refusal, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, secrets, slewed, steady, textfile, holdend, deadlock, named, testhook},
 		theirs: []string{protobuf, raft + "/raftpb", grpc, grpc + "/", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
