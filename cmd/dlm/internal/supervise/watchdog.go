@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"slices"
 	"strconv"
 	"syscall"
@@ -205,6 +206,15 @@ func (wd *watchdog) stop(onSignal func(syscall.Signal)) (acted bool) {
 
 // reap frees the group's ID, so no signal may be sent to the group afterwards. It follows stop.
 func (wd *watchdog) reap() { _ = wd.cmd.Wait() }
+
+// The watchdog stays on the main thread, which Linux prefers for a process's signals. On another thread it
+// could exit while a Ctrl-C is still pending there, and the cancelled job would count as finished.
+// Only an init function can choose the main thread.
+func init() {
+	if len(os.Args) == 2 && os.Args[1] == WatchdogVerb {
+		runtime.LockOSThread()
+	}
+}
 
 // Watchdog is the main function of the watchdog process, and returns its exit code. It calls
 // cleanUp if dlm has died and no process of the command remains. Writing to stderr must never
