@@ -373,7 +373,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/dlm/internal/poolfile", why: "it reads and writes inventories, and knows no subcommands",
-		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/yamlfile", "dlm/internal/inventory"}, theirs: []string{"go.yaml.in/yaml/v3"},
+		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/yamlfile", named}, theirs: []string{"go.yaml.in/yaml/v3"},
 	},
 	{
 		pkg: "dlm/cmd/dlm/internal/yamlfile", why: "it reads YAML, and knows no file's keys",

@@ -77,9 +77,12 @@ func (o obstacle) refusalCause() string {
 	holder := lockview.OfHolder(o.holders[0], o.lock.Stamp)
 	text := describeHolder(holder)
 	if len(holder.SlotNames) > 0 {
-		text += " on " + lockview.DescribeSlots(holder.Slots, holder.SlotNames)
+		text += ", on " + lockview.DescribeSlots(holder.Slots, holder.SlotNames)
 	}
 	if n := o.earlierHolders() - 1; n > 0 {
+		if len(holder.SlotNames) > 0 { // "and 1 more" would seem to count slots
+			return text + ", with " + output.Count(n, "other holder")
+		}
 		text += fmt.Sprintf(" and %d more", n)
 	}
 	return text

@@ -89,7 +89,7 @@ lease covers the rest.
 With several names, dlm acquires all locks atomically, each with its own token. Such requests cannot
 deadlock, whatever the order of the names, and are served in arrival order. DLM_LOCK, DLM_TOKEN
 and the variables of slots refer to the name that sorts last; pass the other names to 'dlm append' and 'dlm renew'
-explicitly. Losing any of the locks terminates COMMAND.
+explicitly. Their dirty slots stay dirty. Losing any of the locks terminates COMMAND.
 
 The lock's history records COMMAND's exit code, and whether dlm had to stop it.
 

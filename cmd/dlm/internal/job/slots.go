@@ -61,9 +61,7 @@ func (e ending) leavesSlotsClean() bool {
 // finishWithMarks is finish after the command. The release also marks any named slots.
 func (f *jobFlags) finishWithMarks(locks []*client.Lock, e ending) {
 	if e.leavesSlotsClean() {
-		for _, l := range locks {
-			_ = l.MarkClean() // it fails for a hold without named slots, which has nothing to mark
-		}
+		markClean(locks)
 	}
 	l := locks[0]
 	disables := e.started && slices.Contains(f.disableOn, e.code)
@@ -73,5 +71,14 @@ func (f *jobFlags) finishWithMarks(locks []*client.Lock, e ending) {
 	finish(locks, e.outcome())
 	if disables && acquiring.ConfirmDisabled(l) {
 		fmt.Fprintf(stdio.Stderr, "dlm: disabled %s of %q after exit code %d\n", acquiring.DescribeSlots(l), l.Name(), e.code)
+	}
+}
+
+// markClean leaves out the dirty slots of all locks but the last, because the command was not told of them.
+func markClean(locks []*client.Lock) {
+	for i, l := range locks {
+		if i == len(locks)-1 || !acquiring.GotDirtySlot(l) {
+			_ = l.MarkClean() // it fails for a hold without named slots, which has nothing to mark
+		}
 	}
 }

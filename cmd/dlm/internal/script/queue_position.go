@@ -36,7 +36,7 @@ func keepQueuePosition(
 		if err != nil || !awaitQueued(ctx, c, name, session, 5*time.Millisecond) {
 			return
 		}
-		if !slices.ContainsFunc(l.NamedSlots(), func(slot client.Slot) bool { return slot.Dirty }) {
+		if !acquiring.GotDirtySlot(l) {
 			_ = l.MarkClean() // the placeholder has not used them
 		}
 		if token, err := l.HandOver(ctx, session); token != 0 || err != nil {
