@@ -59,6 +59,8 @@ func TestNamedSlots(t *testing.T) {
 			echo "$DLM_SLOT_NUMBER|${DLM_SLOT_NFC-unset}|${DLM_SLOT_1_NAME-unset}|$DLM_SLOT_MINE"`,
 			[]string{"pixel,moto|yes,|0123|it's $HOME||", `"serial": "0123"`, "2|unset|unset|1"},
 		},
+		"a pool that is named apply": {`
+			exits 2 dlm pools apply; dlm pools set apply --size 1; dlm pools apply`, []string{"apply  available"}},
 		"the dirty mark": {`
 			dlm pools apply file; dirty 1; dirty 0
 			exits 1 pixel -- false; dirty 1

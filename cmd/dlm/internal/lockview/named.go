@@ -13,7 +13,7 @@ import (
 
 // NamedSlot is a client.Slot of a hold as printed.
 type NamedSlot struct {
-	Number     uint64            `json:"slot" doc:"slot number"`
+	Number     uint64            `json:"number" doc:"slot number"`
 	Name       string            `json:"name" doc:"slot name"`
 	Attributes map[string]string `json:"attributes" doc:"its attributes"`
 	Dirty      bool              `json:"dirty" doc:"true unless the previous holder released it as clean"`
