@@ -57,7 +57,7 @@ Exits with 2 for a bad file, and with 71 if a held slot would be changed or remo
 			if show(g, f.out, cmd.Name()) == nil { // released scripts may read a pool that is named "apply"
 				return nil
 			}
-			return cmdline.Arguments(1, 1)(cmd, args)
+			return exit.Usagef("%w", cmdline.Arguments(1, 1)(cmd, args))
 		},
 	}
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the changes or the refusal, but change nothing")
