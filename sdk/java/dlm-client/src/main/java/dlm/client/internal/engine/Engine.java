@@ -277,6 +277,11 @@ public final class Engine {
     return (long) (Math.min(nanos, FOREVER) * SLOWEST_CLOCK / router.rho());
   }
 
+  /** Returns the most local time that this can take while the cluster has a leader. */
+  long longestLocalDuration(long nanos) {
+    return Math.min((long) (nanos * router.rho() / SLOWEST_CLOCK), FOREVER);
+  }
+
   long jitter(long limit) {
     return random.nextLong(limit + 1);
   }

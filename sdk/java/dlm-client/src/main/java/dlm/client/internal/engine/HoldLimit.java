@@ -72,7 +72,8 @@ final class HoldLimit {
 
   /** Returns a time within which the limit passes on the server, after it has passed here. */
   long margin() {
-    return longest / 4;
+    long spread = engine.longestLocalDuration(longest) - engine.localDuration(longest);
+    return Math.max(longest / 4, spread);
   }
 
   /** Works out the end, with the session's latest renewal. */
@@ -84,10 +85,17 @@ final class HoldLimit {
 
   void onDriftRaised(double factor) {
     deadline.tighten();
-    if (inDoubtSince < assumedEnd) {
-      assumedEnd = inDoubtSince + (long) ((assumedEnd - inDoubtSince) / factor);
+    assumedEnd = shorten(inDoubtSince, assumedEnd, factor);
+    // One of these two applies when the extension in flight has its result.
+    endBefore = shorten(doubtBefore, endBefore, factor);
+    if (extended != null) {
+      extended.tighten();
     }
     recount();
+  }
+
+  private static long shorten(long start, long end, double factor) {
+    return start < end ? start + (long) ((end - start) / factor) : end;
   }
 
   boolean needsAudit(int link) {

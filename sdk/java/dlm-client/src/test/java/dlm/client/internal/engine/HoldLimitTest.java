@@ -3,11 +3,16 @@ package dlm.client.internal.engine;
 import static dlm.client.internal.engine.Nanos.FOREVER;
 import static dlm.client.internal.engine.Nanos.SECOND;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dlm.client.InvalidArgumentException;
 import dlm.client.Loss;
 import dlm.v1.Dlm.Acquire;
+import dlm.v1.Dlm.Answer;
+import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.Request;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -99,5 +104,56 @@ class HoldLimitTest {
     world.announce(Simulation.HELLO.toBuilder().setDriftPpm(500_000).build());
     world.run(SECOND / 10);
     assertEquals(1.01 / 1.5, (double) (grant.end() - start) / before, 0.01);
+  }
+
+  @Test
+  void unansweredExtensionAllowsForTheDriftBound() {
+    raiseDriftBound();
+    Grant grant = hold(0);
+    world.stalls = Request::hasRenew;
+    extend(grant, 10 * SECOND);
+    assertEquals(6 * SECOND, grant.end() - world.localTime());
+  }
+
+  @Test
+  void rejectedExtensionKeepsARaisedDriftBound() {
+    Grant grant = hold(0);
+    world.stalls = Request::hasRenew;
+    world.await(extend(grant, 10 * TTL).exceptionally(unavailable -> null));
+    var rejected = extend(grant, 20 * TTL);
+    raiseDriftBound();
+    long end = grant.limit.end();
+    Answer.Builder invalid = Answer.newBuilder().setReason(Reason.REASON_INVALID);
+    world.denial = (dial, request) -> request.hasRenew() ? Optional.of(invalid) : Optional.empty();
+    assertInstanceOf(InvalidArgumentException.class, world.await(rejected.handle((ok, e) -> e)));
+    assertEquals(end, grant.limit.end());
+  }
+
+  @Test
+  void partlyAnsweredExtensionKeepsARaisedDriftBound() {
+    Acquire.Builder both = Acquire.newBuilder().setLock("a").addAlso("b");
+    Grant grant = world.await(world.acquire(both, TTL, FOREVER)).orElseThrow();
+    world.stalls = request -> request.getRenew().getLock().equals("b");
+    long start = world.localTime();
+    var extension = extend(grant, 10 * SECOND);
+    world.run(SECOND / 10);
+    raiseDriftBound();
+    world.deliverStalled();
+    world.await(extension);
+    assertEquals(6 * SECOND, grant.end() - start);
+  }
+
+  @Test
+  void lostHoldIsLeftToItsLimitUnderAHighDriftBound() {
+    raiseDriftBound();
+    Grant grant = hold(40 * TTL);
+    world.run(40 * TTL - SECOND);
+    assertTrue(grant.lost.isDone());
+    assertTrue(world.cluster.holds.containsKey(grant.token));
+  }
+
+  private void raiseDriftBound() {
+    world.announce(Simulation.HELLO.toBuilder().setDriftPpm(500_000).build());
+    world.run(SECOND / 10);
   }
 }
