@@ -20,13 +20,14 @@ import org.jspecify.annotations.Nullable;
  */
 public final class LockedCall<T extends @Nullable Object> {
   private final Function<? super Hold, ? extends CompletionStage<T>> work;
-  private final CompletableFuture<T> result = new WaitFuture<>(this::withdraw);
+  private final CompletableFuture<T> result =
+      new WaitFuture<>(this::withdraw, this::isWaiting, this::preventStart);
   private final CompletableFuture<Hold> acquire;
   private final Runnable releaseStep = this::release;
   private volatile boolean withdrawn;
+  private volatile boolean started;
 
   // The steps run one after the other.
-  private boolean started;
   private @Nullable CompletionStage<T> running;
   private @Nullable T value;
   private @Nullable Throwable workFailure;
@@ -53,6 +54,25 @@ public final class LockedCall<T extends @Nullable Object> {
     acquire.cancel(false);
   }
 
+  private boolean isWaiting() {
+    return !started;
+  }
+
+  private synchronized boolean preventStart() {
+    if (!started) {
+      withdrawn = true;
+    }
+    return !started;
+  }
+
+  private synchronized boolean claimStart() {
+    if (started || withdrawn) {
+      return false;
+    }
+    started = true;
+    return true;
+  }
+
   private void onAcquireEnded() {
     Throwable failure = failureOf(acquire);
     if (failure == null) {
@@ -63,13 +83,11 @@ public final class LockedCall<T extends @Nullable Object> {
   }
 
   private void onGrant(Hold hold) {
-    if (withdrawn && !started) { // no work has run, so no minimum hold time applies
+    if (claimStart()) {
+      startWork(hold);
+    } else if (!started) { // no work has run, so no minimum hold time applies
       var unused = hold.releaseAsync(Duration.ZERO);
       return;
-    }
-    if (!started) {
-      started = true;
-      startWork(hold);
     }
     if (running == null) {
       release();

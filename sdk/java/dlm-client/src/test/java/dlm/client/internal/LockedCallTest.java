@@ -131,9 +131,18 @@ class LockedCallTest {
               case CANCEL -> result.cancel(true);
               case TIMEOUT -> result.completeExceptionally(new TimeoutException());
               case FALLBACK_VALUE -> result.complete("fallback");
-              case CANCEL_DEPENDENT -> result.thenApply(String::length).cancel(true);
+              case CANCEL_DEPENDENT -> cancelDependent();
             };
       }
+    }
+
+    /** Returns whether that should end the call. */
+    private boolean cancelDependent() {
+      CompletableFuture<String> between = result.copy();
+      assertTrue(between.thenApply(String::length).cancel(true));
+      boolean waiting = point == Point.QUEUED || point == Point.GRANTED;
+      assertEquals(waiting, between.isDone());
+      return waiting;
     }
 
     private Object onHoldCall(Object self, Method method, Object[] arguments) {
