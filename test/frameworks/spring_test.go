@@ -96,7 +96,7 @@ func maven(t *testing.T, project string, args ...string) {
 }
 
 func TestSpringGuideQuotesTheExample(t *testing.T) {
-	files, err := filepath.Glob(springExample + "/src/main/java/dlm/example/*.java")
+	files, err := filepath.Glob(springExample + "/src/*/java/dlm/example/*.java")
 	check(t, err)
 	recipes, err := filepath.Glob(starterTests + "/*.java")
 	check(t, err)

@@ -3,4 +3,5 @@ module dlm.testing {
   requires transitive dlm.client;
 
   exports dlm.testing;
+  exports dlm.testing.internal to dlm.boot;
 }

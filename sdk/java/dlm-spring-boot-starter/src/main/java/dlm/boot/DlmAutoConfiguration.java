@@ -20,7 +20,7 @@ import org.springframework.integration.support.locks.LockRegistry;
 @AutoConfiguration
 @EnableConfigurationProperties(DlmProperties.class)
 // The real client yields to the fake one, which must therefore come first.
-@Import({FakeClientConfiguration.class, ClientConfiguration.class})
+@Import({FakeClientConfiguration.class, ClientConfiguration.class, EmptyAsUnset.class})
 public class DlmAutoConfiguration {
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnClass({LockProvider.class, DlmLockProvider.class})

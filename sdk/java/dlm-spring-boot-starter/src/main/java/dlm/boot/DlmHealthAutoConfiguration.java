@@ -10,5 +10,5 @@ import org.springframework.context.annotation.Import;
 @AutoConfiguration(after = DlmAutoConfiguration.class)
 @ConditionalOnSingleCandidate(Dlm.class)
 @EnableConfigurationProperties(DlmProperties.class)
-@Import({Boot3HealthConfiguration.class, Boot4HealthConfiguration.class})
+@Import({Boot3HealthConfiguration.class, Boot4HealthConfiguration.class, EmptyAsUnset.class})
 public class DlmHealthAutoConfiguration {}

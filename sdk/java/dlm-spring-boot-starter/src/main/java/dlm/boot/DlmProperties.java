@@ -10,7 +10,7 @@ import org.springframework.boot.convert.DurationUnit;
 
 /**
  * The properties under {@code dlm}. An unknown one fails the start, because a misspelled address
- * could select another cluster.
+ * could select another cluster. An empty value counts as unset.
  *
  * <p>Every property is in a group, so that Boot binds none of dlm's own variables. It would take
  * the fencing token {@code DLM_TOKEN} for {@code dlm.token}, and an inherited {@code
@@ -21,7 +21,7 @@ public record DlmProperties(
     @DefaultValue Client client, @DefaultValue Jobs jobs, @DefaultValue Keys keys) {
 
   /**
-   * The settings of {@link dlm.client.Dlm.Builder}. An empty value counts as unset.
+   * The settings of {@link dlm.client.Dlm.Builder}.
    *
    * @param servers HOST:PORT of each member. Defaults to DLM_SERVER, or 127.0.0.1:50051.
    * @param ca Path of a PEM file with the servers' CA, which enables TLS. Defaults to DLM_CA.

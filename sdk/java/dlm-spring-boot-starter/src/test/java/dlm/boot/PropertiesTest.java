@@ -53,6 +53,19 @@ class PropertiesTest {
   }
 
   @Test
+  void takesAnEmptyValueAsUnset() {
+    DlmProperties empty =
+        bind(
+            Map.of("DLM_KEYS_ENABLED", ""),
+            "dlm.client.servers=",
+            "dlm.client.retry-for=",
+            "dlm.jobs.enabled=",
+            "dlm.jobs.ttl=",
+            "dlm.keys.ttl=${TTL:}");
+    assertThat(empty).isEqualTo(bind(Map.of()));
+  }
+
+  @Test
   void printsNoToken() {
     assertThat(bind(Map.of(), "dlm.client.token=secret").toString()).doesNotContain("secret");
   }

@@ -8,13 +8,14 @@ import dlm.testing.FakeCluster;
 import org.junit.jupiter.api.Test;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.SpringBootTest;
-import org.springframework.context.annotation.Import;
+import org.springframework.test.annotation.DirtiesContext;
 import org.springframework.test.context.TestPropertySource;
 
 /** The test that docs/spring.md shows. */
+@DirtiesContext
 @TestPropertySource(properties = {"dlm.jobs.namespace=shop/jobs", "dlm.keys.enabled=false"})
 @SpringBootTest
-@Import(FakeCluster.class)
+@AutoConfigureFakeCluster
 class ReportsTest {
   @Autowired FakeCluster cluster;
   @Autowired Reports reports;

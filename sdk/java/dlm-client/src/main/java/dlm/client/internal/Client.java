@@ -20,6 +20,7 @@ import java.util.concurrent.ConcurrentHashMap;
 /** The implementation of {@link Dlm}. */
 final class Client implements Dlm {
   final EventLoop loop;
+  final boolean inMemory;
 
   /** Has an entry only while a thread is inside a lock, so it needs no eviction. */
   final Map<Thread, Map<ThreadLock.Key, ThreadLock.Ownership>> owners = new ConcurrentHashMap<>();
@@ -30,10 +31,11 @@ final class Client implements Dlm {
   private final Runnable closer;
 
   Client(EventLoop loop) {
-    this(loop, loop::close);
+    this(loop, loop::close, /* inMemory= */ false);
   }
 
-  Client(EventLoop loop, Runnable closer) {
+  Client(EventLoop loop, Runnable closer, boolean inMemory) {
+    this.inMemory = inMemory;
     this.closer = closer;
     this.loop = loop;
     queries = new Queries(loop);

@@ -110,7 +110,7 @@ public final class ClientBuilder implements Dlm.Builder {
 
   @Override
   public Dlm build() {
-    return new Client(startLoop());
+    return Substitutes.find(label).orElseGet(() -> new Client(startLoop()));
   }
 
   EventLoop startLoop() {

@@ -17,7 +17,7 @@ public final class MemoryClient {
     builder.resolver(host -> new InetAddress[] {InetAddress.getLoopbackAddress()});
     builder.dialer(new MemoryDialer(server));
     loop = builder.startLoop();
-    dlm = new Client(loop, this::close);
+    dlm = new Client(loop, this::close, /* inMemory= */ true);
     // Connects now, because that involves a helper thread, which flush() cannot wait for.
     dlm.checkAsync("connect", 0).join();
   }
