@@ -161,6 +161,9 @@ func TestReadme(t *testing.T) {
 	s, classPath := startSite(t), buildProject(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
+	phone := client.SlotSpec{Name: "moto-a", Attributes: map[string]string{"os": "android", "serial": "B7"}}
+	_, err := s.admin.ApplyInventory(ctx, "phones", []client.SlotSpec{phone})
+	check(t, err)
 	reports := s.java(ctx, classPath, "Reports")
 	reports.Stderr = os.Stderr
 	input, err := reports.StdinPipe()
@@ -191,7 +194,9 @@ func TestReadme(t *testing.T) {
 	check(t, reports.Wait())
 
 	printed := run(t, s.java(ctx, classPath, "Snippets"))
-	for _, want := range []string{"slots [0, 1]", "invoicing", "runs the job", "exporting", "billing", "host-a:8080", stored} {
+	for _, want := range []string{
+		"slots [0, 1]", "invoicing", "runs the job", "resetting moto-a\ntesting on B7", "exporting", "billing", "host-a:8080", stored,
+	} {
 		if !strings.Contains(printed, want) {
 			t.Errorf("the other examples have not printed %q:\n%s", want, printed)
 		}

@@ -15,7 +15,9 @@ import java.util.concurrent.locks.Lock;
  * <p>An upgrade from shared to exclusive, or any other partial overlap, would make the thread wait
  * for itself. Then {@link #lock} and {@link #lockInterruptibly} throw {@link
  * IllegalStateException}, and {@code tryLock} returns false at once. Semaphores and pools are
- * exempt from these rules: they are reentered only with the same weight.
+ * exempt from these rules: they are reentered only with the same weight, and only if the held slots
+ * match the inner {@linkplain LockRequest#select selector}. Otherwise the thread takes further
+ * slots.
  *
  * <p>A lost lock is never acquired again silently. Reentering it throws {@link LockLostException}
  * and does not count as an entry. The last {@link #unlock} releases it, and then throws that too.

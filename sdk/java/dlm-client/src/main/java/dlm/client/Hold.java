@@ -27,6 +27,44 @@ public interface Hold extends AutoCloseable {
   /** Returns the slots of a semaphore or pool, in ascending order. Other holds have none. */
   List<Integer> slots();
 
+  /**
+   * Describes the {@link #slots} as of the grant. The list is empty if they have no names.
+   *
+   * @throws UnsupportedOperationException in another implementation that does not override it
+   */
+  default List<NamedSlot> namedSlots() {
+    throw namesUnsupported();
+  }
+
+  /**
+   * Makes the following release tell the next holder that the named slots need no cleanup. Call it
+   * after your own cleanup. The slots stay dirty if the hold is lost, or if another entry into its
+   * {@link FencedLock} does not call it.
+   *
+   * @throws InvalidArgumentException if the hold has no named slots
+   * @throws LockLostException if it was lost
+   * @throws IllegalStateException if it was released
+   * @throws UnsupportedOperationException in another implementation that does not override it
+   */
+  default void markClean() {
+    throw namesUnsupported();
+  }
+
+  /**
+   * Makes the following release disable the named slots, before any waiter gets them. It needs no
+   * {@code pools} permission, and throws as {@link #markClean} does.
+   *
+   * @param why an explanation for operators, which is cut to 256 bytes
+   */
+  default void markDisabled(String why) {
+    throw namesUnsupported();
+  }
+
+  private UnsupportedOperationException namesUnsupported() {
+    return new UnsupportedOperationException(
+        getClass().getName() + " does not support named slots");
+  }
+
   /** Returns whether the lock is certainly held now. It reads the clock, and sends nothing. */
   boolean isHeld();
 

@@ -44,6 +44,22 @@ public interface LockRequest {
   LockRequest weight(int weight);
 
   /**
+   * Takes only named slots that meet all terms of a selector, such as {@code
+   * "os=android,name!=pixel-a"}. A missing attribute counts as empty. A further call adds its
+   * terms.
+   *
+   * <p>The acquire waits while the matching slots are disabled. It fails with {@link
+   * InvalidArgumentException} if too few match, and with {@link ServerTooOldException} if the
+   * cluster does not support named slots.
+   *
+   * @throws InvalidArgumentException if the selector is empty or malformed, or this is no pool
+   * @throws UnsupportedOperationException in another implementation that does not override it
+   */
+  default LockRequest select(String selector) {
+    throw new UnsupportedOperationException(getClass().getName() + " takes no selector");
+  }
+
+  /**
    * Ends the hold this long after its grant, even if the process lives. It counts as lost after
    * about 90% of that, so a hold with a very short limit may be lost when it is returned.
    */
@@ -133,7 +149,8 @@ public interface LockRequest {
    *
    * <p>Cancelling the future or a dependent stage, or completing either as {@code orTimeout} does,
    * withdraws the acquire. Work that has started keeps the lock until its stage completes. That
-   * stage is never cancelled, because this would complete it without stopping the work.
+   * stage is never cancelled, because this would complete it without stopping the work. Once the
+   * work has started, ending one dependent stage affects neither the future nor its other stages.
    */
   default <T extends @Nullable Object> CompletableFuture<T> callLockedAsync(
       Function<? super Hold, ? extends CompletionStage<T>> work) {

@@ -47,6 +47,8 @@ class ImplementersTest extends ServerTestBase {
     assertEquals(0, hold.appendUnderAsync(name, name, new byte[1]).get());
     assertThrows(UnsupportedOperationException.class, () -> hold.deleteUnder("second", name));
     hold.deleteUnderAsync(name, name).get();
+    assertThrows(UnsupportedOperationException.class, hold::markClean);
+    assertThrows(UnsupportedOperationException.class, () -> decorated.select("os=ios"));
     lock.unlock();
   }
 

@@ -1,5 +1,6 @@
 package dlm.testing;
 
+import dlm.client.internal.Selector;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Mode;
 import dlm.v1.Dlm.Request;
@@ -13,6 +14,7 @@ final class Claim {
   final Session session;
   final long sequence;
   final Acquire acquire;
+  final Selector selector;
   final List<Lock> locks;
   final long since;
   final List<Grant> holds = new ArrayList<>();
@@ -24,6 +26,7 @@ final class Claim {
     this.since = since;
     sequence = request.getSequence();
     acquire = request.getAcquire();
+    selector = Selector.parse(acquire.getSelector()); // the client has checked it
   }
 
   boolean isShared() {

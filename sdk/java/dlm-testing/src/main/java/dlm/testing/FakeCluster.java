@@ -10,6 +10,7 @@ import dlm.v1.Dlm.Holder;
 import dlm.v1.Dlm.LockInfo;
 import dlm.v1.Dlm.Waiter;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -33,6 +34,7 @@ public final class FakeCluster implements AutoCloseable {
 
   private final Set<MemoryClient> clients = ConcurrentHashMap.newKeySet();
   private final Server server;
+  private boolean outage;
   private boolean closed;
 
   /** Creates an empty cluster with the default limit of 1 MiB on one append. */
@@ -64,6 +66,7 @@ public final class FakeCluster implements AutoCloseable {
       throw new IllegalStateException(CLOSED);
     }
     MemoryClient client = new MemoryClient(label, server);
+    client.playOutage(outage);
     clients.add(client);
     return client.dlm();
   }
@@ -95,9 +98,40 @@ public final class FakeCluster implements AutoCloseable {
   }
 
   /**
+   * Fails waiters and observers with {@code UnavailableException}. Until {@link #endOutage},
+   * acquires, reads, writes and extensions fail so at once. Holds stay valid unless you {@link
+   * #lose} them, and can be released.
+   */
+  public void beginOutage() {
+    playOutage(true);
+  }
+
+  /** Ends the outage, if there is one. */
+  public void endOutage() {
+    playOutage(false);
+  }
+
+  private synchronized void playOutage(boolean on) {
+    outage = on;
+    run(() -> clients.forEach(client -> client.playOutage(on)));
+  }
+
+  /**
+   * Defines a pool of named slots or replaces its slots, as {@code dlm pools apply --prune} does.
+   * Returns the number of rejected waiters. A name keeps its number and its marks.
+   *
+   * @param slots each with its attributes, and its name under the key {@code "name"}
+   * @throws InvalidArgumentException if a slot is invalid, or a held one would change
+   */
+  public int applyInventory(String name, List<Map<String, String>> slots) {
+    return call(() -> server.pools.apply(name, slots));
+  }
+
+  /**
    * Defines or resizes a pool, and returns the number of waiters that the change has rejected.
    *
-   * @throws InvalidArgumentException if the size is not 0 to 1000, or a shared hold has no slots
+   * @throws InvalidArgumentException if the size is not 0 to 1000, a shared hold has no slots, or
+   *     the slots have names
    */
   public int setPool(String name, int size) {
     return call(() -> server.pools.resize(name, size));
@@ -112,6 +146,11 @@ public final class FakeCluster implements AutoCloseable {
     return call(() -> server.pools.disable(name, slot));
   }
 
+  /** Like {@link #disableSlot(String, int)}, by the slot's name. */
+  public int disableSlot(String name, String slot) {
+    return disableSlot(name, call(() -> server.pools.numberOf(name, slot)));
+  }
+
   /**
    * Puts a slot back into service. That rejects no waiter, so it returns 0.
    *
@@ -120,6 +159,11 @@ public final class FakeCluster implements AutoCloseable {
   public int enableSlot(String name, int slot) {
     run(() -> server.pools.enable(name, slot));
     return 0;
+  }
+
+  /** Like {@link #enableSlot(String, int)}, by the slot's name. */
+  public int enableSlot(String name, String slot) {
+    return enableSlot(name, call(() -> server.pools.numberOf(name, slot)));
   }
 
   /**

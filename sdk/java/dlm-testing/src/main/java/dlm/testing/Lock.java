@@ -11,6 +11,7 @@ import java.util.Comparator;
 import java.util.Deque;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -49,7 +50,8 @@ final class Lock {
   Pool requirePool() {
     if (pool == null) {
       throw new Rejection(
-          REASON_NOT_FOUND, "there is no pool \"" + name + "\"; the fake's setPool defines one");
+          REASON_NOT_FOUND,
+          "there is no pool \"" + name + "\"; the fake's setPool or applyInventory defines one");
     }
     return pool;
   }
@@ -75,9 +77,25 @@ final class Lock {
     if (!claim.takesSlots()) {
       throw otherPermits("is a pool, so a shared acquire must ask for slots of it");
     }
+    if (defined.isNamed()) {
+      checkMatches(claim, defined.inventory);
+      return;
+    }
+    if (!claim.acquire.getSelector().isEmpty()) {
+      throw otherPermits("has no named slots to select; the fake's applyInventory adds them");
+    }
     int usable = defined.inServiceBelow(claim.permits());
     if (claim.weight() > usable && !defined.isPaused()) {
       throw otherPermits("has " + usable + " slots in service for a weight of " + claim.weight());
+    }
+  }
+
+  private void checkMatches(Claim claim, Inventory inventory) {
+    int matches = inventory.matches(claim).cardinality();
+    if (matches < claim.weight()) {
+      throw otherPermits(
+          "has %d slots that match \"%s\" for a weight of %d"
+              .formatted(matches, claim.acquire.getSelector(), claim.weight()));
     }
   }
 
@@ -85,7 +103,19 @@ final class Lock {
     return new Rejection(REASON_OTHER_PERMITS, "\"" + name + "\" " + problem);
   }
 
+  boolean isNamedPool() {
+    return pool != null && pool.isNamed();
+  }
+
+  Optional<Claim> nextGrantable() {
+    int candidates = isNamedPool() ? waiters.size() : 1;
+    return waiters.stream().limit(candidates).filter(Claim::isGrantable).findFirst();
+  }
+
   boolean admits(Claim claim) {
+    if (isNamedPool()) {
+      return delay == null && new NamedQueue(this, requirePool()).admits(claim);
+    }
     if (!claim.equals(waiters.peek()) || delay != null) {
       return false;
     }
@@ -97,6 +127,9 @@ final class Lock {
 
   /** Returns as many slots as a claim needs, or fewer. A weight may be too large to list them. */
   List<SlotRange> lowestFreeSlots(Claim claim) {
+    if (isNamedPool()) {
+      return new NamedQueue(this, requirePool()).lowestFreeSlots(claim);
+    }
     long bound = pool == null ? claim.permits() : Math.min(pool.size, claim.permits());
     List<SlotRange> unusable = new ArrayList<>(List.of(range(bound, 0)));
     holders.forEach(hold -> unusable.addAll(hold.slots));

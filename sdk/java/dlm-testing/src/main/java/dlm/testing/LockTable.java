@@ -25,7 +25,7 @@ final class LockTable {
   private final Deadlines deadlines;
   private final Map<String, Lock> locks = new HashMap<>();
 
-  /** The locks whose first waiter may have become grantable. */
+  /** The locks in which a waiter may have become grantable. */
   private final Deque<Lock> unserved = new ArrayDeque<>();
 
   private long lastToken;
@@ -85,10 +85,7 @@ final class LockTable {
 
   void serveQueues() {
     while (!unserved.isEmpty()) {
-      Claim next = unserved.remove().waiters.peek();
-      if (next != null && next.isGrantable()) {
-        grant(next);
-      }
+      unserved.remove().nextGrantable().ifPresent(this::grant);
     }
   }
 
@@ -100,6 +97,9 @@ final class LockTable {
       claim.holds.add(hold);
       claim.session.holds.put(hold.token, hold);
       lock.holders.add(hold);
+      if (lock.pool != null) {
+        lock.pool.markDirty(hold);
+      }
       lock.onHoldersChanged();
       answer.addHolds(hold.describeToOwner());
     }
@@ -118,6 +118,10 @@ final class LockTable {
   Reason release(Grant hold, Ending ending) {
     long keepFor = hold.granted + ending.getKeepNanos() - deadlines.now();
     boolean revoked = hold.state == Grant.State.REVOKED;
+    if (!revoked && hold.lock.pool != null) {
+      hold.lock.pool.mark(hold, ending);
+      unserved.add(hold.lock); // a disabled slot can end a claim, even if the hold is kept
+    }
     if (revoked || ending.getKind() != Ending.Kind.KIND_FINISHED) {
       startLockDelay(hold);
       remove(hold);

@@ -1,5 +1,6 @@
 package dlm.testing;
 
+import dlm.v1.Dlm.Ending;
 import java.util.BitSet;
 
 /** The definition of a pool. A disabled slot may lie beyond the size. */
@@ -7,7 +8,45 @@ final class Pool {
   static final int MAX_SLOTS = 1000;
 
   final BitSet disabled = new BitSet();
+  final BitSet clean = new BitSet();
+
+  /** Applies only without an inventory. */
   int size;
+
+  Inventory inventory = new Inventory();
+
+  static BitSet allSlots() {
+    BitSet all = new BitSet();
+    all.set(0, MAX_SLOTS);
+    return all;
+  }
+
+  /** Takes a hold of a named pool. */
+  static BitSet occupiedBy(Grant hold) {
+    BitSet slots = hold.claim.isShared() ? new BitSet() : allSlots();
+    hold.slots.forEach(range -> slots.set((int) range.getFirst()));
+    return slots;
+  }
+
+  boolean isNamed() {
+    return !inventory.isEmpty();
+  }
+
+  void markDirty(Grant hold) {
+    if (isNamed()) {
+      clean.andNot(occupiedBy(hold));
+    }
+  }
+
+  /** Takes the release of a current hold. The client marks only named slots. */
+  void mark(Grant hold, Ending ending) {
+    if (ending.getClean()) {
+      clean.or(occupiedBy(hold));
+    }
+    if (ending.getDisable()) {
+      disabled.or(occupiedBy(hold));
+    }
+  }
 
   int inServiceBelow(long bound) {
     int end = (int) Math.min(size, bound);

@@ -1,9 +1,11 @@
 package dlm.testing;
 
 import static dlm.v1.Dlm.Reason.REASON_IN_USE;
+import static dlm.v1.Dlm.Reason.REASON_NOT_FOUND;
 
 import java.util.BitSet;
 import java.util.List;
+import java.util.Map;
 
 /** An operator's changes of pools. Some return the number of waiters that they have rejected. */
 final class Pools {
@@ -16,6 +18,9 @@ final class Pools {
   int resize(String name, int size) {
     Validation.checkRange("the size", size, Pool.MAX_SLOTS);
     Lock lock = locks.get(name);
+    if (lock.isNamedPool()) {
+      throw Rejection.invalid("\"" + name + "\" has named slots; applyInventory changes them");
+    }
     if (lock.holders.stream().anyMatch(hold -> hold.claim.isShared() && hold.slots.isEmpty())) {
       throw new Rejection(REASON_IN_USE, "\"" + name + "\" has shared holds without slots");
     }
@@ -28,10 +33,51 @@ final class Pools {
     return rejectUnservable(lock);
   }
 
+  int apply(String name, List<Map<String, String>> slots) {
+    Lock lock = locks.get(name);
+    Pool pool = lock.pool == null ? new Pool() : lock.pool;
+    Inventory edited = pool.inventory.edit(slots);
+    BitSet changed = pool.inventory.changedOrRemovedIn(edited);
+    for (Grant hold : lock.holders) {
+      if (!pool.isNamed() || Pool.occupiedBy(hold).intersects(changed)) {
+        throw new Rejection(
+            REASON_IN_USE, "cannot name, change or remove a held slot of \"" + name + "\"");
+      }
+    }
+    BitSet staying = edited.present();
+    staying.andNot(pool.inventory.removedIn(edited));
+    pool.disabled.and(staying);
+    pool.clean.and(staying);
+    pool.inventory = edited;
+    lock.pool = pool;
+    return rejectUnservable(lock);
+  }
+
+  int numberOf(String name, String slot) {
+    return locks
+        .get(name)
+        .requirePool()
+        .inventory
+        .numberOf(slot)
+        .orElseThrow(() -> noSlot(name, slot));
+  }
+
+  private static Pool poolWith(Lock lock, int slot) {
+    Pool pool = lock.requirePool();
+    if (pool.isNamed() && !pool.inventory.present().get(slot)) {
+      throw noSlot(lock.name, slot);
+    }
+    return pool;
+  }
+
+  private static Rejection noSlot(String name, Object slot) {
+    return new Rejection(REASON_NOT_FOUND, "the pool \"" + name + "\" has no slot " + slot);
+  }
+
   int disable(String name, int slot) {
     Validation.checkRange("the slot", slot, Pool.MAX_SLOTS - 1);
     Lock lock = locks.get(name);
-    BitSet disabled = lock.requirePool().disabled;
+    BitSet disabled = poolWith(lock, slot).disabled;
     if (disabled.get(slot)) {
       return 0;
     }
@@ -42,7 +88,7 @@ final class Pools {
   void enable(String name, int slot) {
     Validation.checkRange("the slot", slot, Pool.MAX_SLOTS - 1);
     Lock lock = locks.get(name);
-    lock.requirePool().disabled.clear(slot);
+    poolWith(lock, slot).disabled.clear(slot);
     locks.markUnserved(lock);
   }
 

@@ -12,6 +12,7 @@ import dlm.client.InvalidArgumentException;
 import dlm.client.LockLostException;
 import dlm.client.Loss;
 import dlm.client.NotFoundException;
+import dlm.client.UnavailableException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -96,6 +97,31 @@ class FakeClusterTest {
     assertEquals(1, fake.setPool("gpus", 2));
     assertEquals(List.of("rival"), fake.holders("gpus"));
     assertThrows(InvalidArgumentException.class, () -> fake.removePool("gpus"));
+  }
+
+  @Test
+  void anOutageFailsCallsAndKeepsHolds() throws Exception {
+    Hold hold = app.lock("job").acquire();
+    var waiter = rival.lock("job").acquireAsync();
+    var observer = rival.observe("job");
+    observer.next();
+    var change = observer.nextAsync();
+
+    fake.beginOutage();
+    assertInstanceOf(
+        UnavailableException.class, assertThrows(ExecutionException.class, waiter::get).getCause());
+    assertInstanceOf(
+        UnavailableException.class, assertThrows(ExecutionException.class, change::get).getCause());
+    assertThrows(UnavailableException.class, () -> fake.client().lock("other").acquire());
+    assertThrows(UnavailableException.class, () -> app.lookup("job"));
+    assertThrows(UnavailableException.class, () -> hold.append("file", new byte[1]));
+    assertThrows(UnavailableException.class, () -> hold.extend(HOUR));
+    assertTrue(hold.isHeld());
+    hold.close();
+    assertEquals(List.of(), fake.holders("job"));
+
+    fake.endOutage();
+    assertEquals(0, rival.lock("job").acquire().append("file", new byte[1]));
   }
 
   @Test

@@ -7,6 +7,7 @@ import dlm.client.Hold;
 import dlm.client.InvalidArgumentException;
 import dlm.client.LockLostException;
 import dlm.client.Loss;
+import dlm.client.NamedSlot;
 import dlm.client.internal.engine.Grant;
 import java.time.Duration;
 import java.util.List;
@@ -60,6 +61,33 @@ final class ClientHold implements Hold {
   @Override
   public List<Integer> slots() {
     return new SlotList(grant.slots);
+  }
+
+  @Override
+  public List<NamedSlot> namedSlots() {
+    return new SlotList(grant.slots).named();
+  }
+
+  @Override
+  public void markClean() {
+    checkMarkable(this);
+    grant.marks.markClean();
+  }
+
+  @Override
+  public void markDisabled(String why) {
+    requireNonNull(why, "why");
+    checkMarkable(this);
+    grant.marks.markDisabled(why);
+  }
+
+  /** An older server, whose slots have no names, would refuse a release with a mark. */
+  static void checkMarkable(Hold hold) {
+    if (hold.namedSlots().isEmpty()) {
+      throw new InvalidArgumentException(
+          "the hold of \"" + hold.name() + "\" has no named slots to mark");
+    }
+    hold.check();
   }
 
   @Override

@@ -90,6 +90,19 @@ final class ClientLockRequest implements LockRequest {
   }
 
   @Override
+  public LockRequest select(String selector) {
+    if (!options.acquire().getPool()) {
+      throw new InvalidArgumentException("only a pool takes a selector; use Dlm.pool");
+    }
+    if (Arguments.text("the selector", selector).isEmpty()) { // probably an unset variable
+      throw new InvalidArgumentException("the selector is empty; omit select for any slot");
+    }
+    String terms = options.selector().isEmpty() ? selector : options.selector() + "," + selector;
+    Selector unused = Selector.parse(terms);
+    return with(message().setSelector(terms));
+  }
+
+  @Override
   public LockRequest holdLimit(Duration limit) {
     return with(message().setHoldLimitNanos(Arguments.holdLimit(limit)));
   }

@@ -1,9 +1,11 @@
 package dlm.client.internal;
 
 import dlm.client.Hold;
+import dlm.client.LockLostException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -19,6 +21,10 @@ final class CountedHold {
   /** The minimum hold time that a view was last released with. It replaces the request's. */
   private volatile @Nullable Duration minimum;
 
+  // All entries so far, and those of them that have reported the named slots as clean.
+  private final AtomicLong entries = new AtomicLong();
+  private final AtomicLong cleanEntries = new AtomicLong();
+
   CountedHold(Hold hold, boolean shared, Consumer<CountedHold> beforeRelease) {
     this.hold = hold;
     this.shared = shared;
@@ -27,6 +33,14 @@ final class CountedHold {
 
   void retain() {
     references.incrementAndGet();
+  }
+
+  void onEntry() {
+    entries.incrementAndGet();
+  }
+
+  void reportClean() {
+    cleanEntries.incrementAndGet();
   }
 
   void drop(@Nullable Duration holdAtLeast) {
@@ -56,6 +70,19 @@ final class CountedHold {
       return false;
     }
     beforeRelease.accept(this);
+    markIfAllClean();
     return true;
+  }
+
+  private void markIfAllClean() {
+    long clean = cleanEntries.get();
+    if (clean == 0 || clean < entries.get()) {
+      return;
+    }
+    try {
+      hold.markClean();
+    } catch (LockLostException | VirtualMachineError ignored) {
+      // The slots stay dirty. The release must follow, and reports a loss itself.
+    }
   }
 }

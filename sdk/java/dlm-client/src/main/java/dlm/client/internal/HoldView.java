@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import dlm.client.Hold;
 import dlm.client.LockLostException;
 import dlm.client.Loss;
+import dlm.client.NamedSlot;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Collections;
@@ -32,6 +33,7 @@ final class HoldView implements Hold {
 
   private static final Released WITHOUT_LOSS = new Released(Optional.empty());
 
+  final CleanReports reports;
   private final Set<String> names;
   private final Map<String, CountedHold> sources;
   private final CountedHold[] parts; // an iterator would need memory during the release
@@ -42,9 +44,16 @@ final class HoldView implements Hold {
     this.names = names;
     this.sources = sources;
     parts = new HashSet<>(sources.values()).toArray(new CountedHold[0]);
+    reports = new CleanReports(parts[0]); // a hold with slots has only one part
     for (CountedHold part : parts) {
       part.retain();
     }
+  }
+
+  /** Returns another view of the same holds. */
+  HoldView share() {
+    check();
+    return new HoldView(names, sources);
   }
 
   private Hold source(String lock) {
@@ -75,6 +84,23 @@ final class HoldView implements Hold {
   @Override
   public List<Integer> slots() {
     return source(name()).slots();
+  }
+
+  @Override
+  public List<NamedSlot> namedSlots() {
+    return source(name()).namedSlots();
+  }
+
+  @Override
+  public void markClean() {
+    ClientHold.checkMarkable(this);
+    reports.report();
+  }
+
+  @Override
+  public void markDisabled(String why) {
+    requireUnreleased();
+    source(name()).markDisabled(why);
   }
 
   @Override

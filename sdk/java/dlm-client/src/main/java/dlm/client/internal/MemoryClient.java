@@ -41,6 +41,10 @@ public final class MemoryClient {
             }));
   }
 
+  public void playOutage(boolean on) {
+    loop.post(engine -> engine.playOutage(on));
+  }
+
   /** Does not wait for open holds, because no lock can outlive this JVM. */
   private void close() {
     loop.post(Engine::close);

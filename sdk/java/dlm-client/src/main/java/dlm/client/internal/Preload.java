@@ -37,8 +37,8 @@ final class Preload {
       """
       Acquire Answer Append Attach Cancel CheckToken ClientFrame Close Delete DisabledSlot
       Ending Ending$Kind FileInfo GetLock Hello Hold Holder KeepAlive ListFiles ListHolds
-      LockInfo Loss Mode Notice Notice$Kind Open PoolInfo Read Read$OpCase ReadAnswer ReadFile
-      Reason Release Renew Request Request$OpCase ServerFrame SlotRange Waiter WatchLocks
+      LockInfo Loss Mode NamedSlot Notice Notice$Kind Open PoolInfo Read Read$OpCase ReadAnswer
+      ReadFile Reason Release Renew Request Request$OpCase ServerFrame SlotRange Waiter WatchLocks
       """;
 
   private static volatile boolean done;

@@ -1,8 +1,11 @@
 package dlm.client.internal;
 
+import dlm.client.NamedSlot;
 import dlm.v1.Dlm.SlotRange;
 import java.util.AbstractList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 
 /** The numbers in some ranges. A semaphore that counts bytes has too many slots to store them. */
 final class SlotList extends AbstractList<Integer> {
@@ -10,6 +13,24 @@ final class SlotList extends AbstractList<Integer> {
 
   SlotList(List<SlotRange> ranges) {
     this.ranges = ranges;
+  }
+
+  /** Describes the slots that have names. Each of those is a range of its own. */
+  List<NamedSlot> named() {
+    return ranges.stream().filter(SlotRange::hasNamed).map(SlotList::describe).toList();
+  }
+
+  private static NamedSlot describe(SlotRange range) {
+    var slot = range.getNamed();
+    Map<String, String> attributes = new HashMap<>();
+    for (String pair : slot.getAttributes().split(",", -1)) {
+      int equals = pair.indexOf('=');
+      if (equals > 0) {
+        attributes.put(pair.substring(0, equals), pair.substring(equals + 1));
+      }
+    }
+    int number = Math.toIntExact(range.getFirst());
+    return new NamedSlot(number, slot.getName(), attributes, slot.getDirty());
   }
 
   @Override

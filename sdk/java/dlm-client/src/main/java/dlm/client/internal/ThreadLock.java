@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -25,14 +26,18 @@ import org.jspecify.annotations.Nullable;
  */
 final class ThreadLock implements FencedLock {
   /** Equal for objects that are the same lock. Finding it allocates nothing, for unlock's sake. */
-  record Key(List<String> sortedNames, Mode mode, long weight) {}
+  record Key(List<String> sortedNames, Mode mode, long weight, String selector) {
+    boolean equalsExceptSelector(Key other) {
+      return sortedNames.equals(other.sortedNames) && mode == other.mode && weight == other.weight;
+    }
+  }
 
   /** Only its owner's thread uses it. */
   static final class Ownership {
-    private final Hold hold;
+    private final HoldView hold;
     private int entries = 1;
 
-    private Ownership(Hold hold) {
+    private Ownership(HoldView hold) {
       this.hold = hold;
     }
   }
@@ -63,7 +68,8 @@ final class ThreadLock implements FencedLock {
     names.addAll(acquire.getAlsoList());
     List<String> sorted = new ArrayList<>(names);
     Collections.sort(sorted);
-    key = new Key(sorted, acquire.getMode(), Math.max(1, acquire.getWeight()));
+    key =
+        new Key(sorted, acquire.getMode(), Math.max(1, acquire.getWeight()), acquire.getSelector());
   }
 
   private @Nullable Ownership findOwnership() {
@@ -113,7 +119,7 @@ final class ThreadLock implements FencedLock {
 
   /** Returns false if the wait ends without a grant, or if the thread would wait for itself. */
   private <E extends Exception> boolean enter(Wait<E> wait) throws E {
-    if (reenter()) {
+    if (reenter() || shareMatchingSlots()) {
       return true;
     }
     Map<String, CountedHold> held = isSemaphore() ? Map.of() : holds.find(names);
@@ -148,7 +154,27 @@ final class ThreadLock implements FencedLock {
     }
     ownership.hold.check();
     ownership.entries = Math.incrementExact(ownership.entries);
+    ownership.hold.reports.onReentry();
     return true;
+  }
+
+  /** Enters the oldest hold that the thread has under another selector, and that meets this one. */
+  private boolean shareMatchingSlots() {
+    if (!isSemaphore()) {
+      return false;
+    }
+    for (var outer : owners.getOrDefault(Thread.currentThread(), Map.of()).entrySet()) {
+      HoldView hold = outer.getValue().hold;
+      if (key.equalsExceptSelector(outer.getKey()) && selects(hold)) {
+        own(hold.share());
+        return true;
+      }
+    }
+    return false;
+  }
+
+  private boolean selects(Hold hold) {
+    return Selector.parse(key.selector).matchesAll(hold.namedSlots());
   }
 
   private boolean isSemaphore() {
@@ -200,11 +226,11 @@ final class ThreadLock implements FencedLock {
     }
   }
 
-  private void own(Hold hold) {
+  private void own(HoldView hold) {
     try {
       hold.check();
       owners
-          .computeIfAbsent(Thread.currentThread(), unused -> new HashMap<>())
+          .computeIfAbsent(Thread.currentThread(), unused -> new LinkedHashMap<>())
           .put(key, new Ownership(hold));
     } catch (RuntimeException | Error e) {
       removeOwnership();
@@ -219,6 +245,8 @@ final class ThreadLock implements FencedLock {
     if (--ownership.entries == 0) {
       removeOwnership();
       ownership.hold.close();
+    } else {
+      ownership.hold.reports.onInnerUnlock();
     }
   }
 

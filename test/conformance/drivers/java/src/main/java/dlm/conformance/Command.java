@@ -38,13 +38,28 @@ record Command(JsonObject fields) {
   }
 
   Map<String, String> environment() {
-    Map<String, String> variables = new HashMap<>();
-    if (has("env")) {
+    return pairs("env");
+  }
+
+  List<Map<String, String>> inventory() {
+    return fields.getAsJsonArray("inventory").asList().stream().map(Command::slot).toList();
+  }
+
+  private static Map<String, String> slot(JsonElement element) {
+    Command entry = new Command(element.getAsJsonObject());
+    Map<String, String> slot = entry.pairs("attributes");
+    slot.put("name", entry.text("name"));
+    return slot;
+  }
+
+  private Map<String, String> pairs(String name) {
+    Map<String, String> pairs = new HashMap<>();
+    if (has(name)) {
       fields
-          .getAsJsonObject("env")
+          .getAsJsonObject(name)
           .asMap()
-          .forEach((name, value) -> variables.put(name, value.getAsString()));
+          .forEach((key, value) -> pairs.put(key, value.getAsString()));
     }
-    return variables;
+    return pairs;
   }
 }

@@ -48,6 +48,7 @@ public class Driver {
           "shared",
           "semaphores",
           "pools",
+          "named-slots",
           "several-locks",
           "hold-limit",
           "extend",
@@ -66,6 +67,7 @@ public class Driver {
           "behind-own",
           "ordered-writes",
           "fake",
+          "fake-outages",
           "libc");
 
   private static final Map<Class<?>, String> ERRORS =
@@ -143,6 +145,11 @@ public class Driver {
       case "cancel" -> requireNonNull(acquires.get(command.number("hold"))).cancel();
       case "held" -> reply.put("held", hold(command).isHeld());
       case "slots" -> reply.put("slots", hold(command).slots());
+      case "named_slots" ->
+          reply.put("named_slots", Newer.call(Hold.class, hold(command), "namedSlots"));
+      case "mark_clean" -> Newer.call(Hold.class, hold(command), "markClean");
+      case "mark_disabled" ->
+          Newer.call(Hold.class, hold(command), "markDisabled", command.text("text"));
       case "lost" -> awaitLoss(hold(command));
       case "append" ->
           reply.put(

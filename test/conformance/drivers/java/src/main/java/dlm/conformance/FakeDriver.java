@@ -40,9 +40,13 @@ public final class FakeDriver extends Driver {
       case "revoke" -> fake.revoke(name);
       case "expire" -> fake.lose(name);
       case "resize" -> fake.setPool(name, number);
+      case "apply" ->
+          Newer.call(FakeCluster.class, fake, "applyInventory", name, command.inventory());
       case "disable" -> fake.disableSlot(name, number);
       case "enable" -> fake.enableSlot(name, number);
       case "remove" -> fake.removePool(name);
+      case "begin_outage" -> Newer.call(FakeCluster.class, fake, "beginOutage");
+      case "end_outage" -> Newer.call(FakeCluster.class, fake, "endOutage");
       case "read" -> reply.put("value", new String(fake.read(name), UTF_8));
       default -> super.perform(command, reply);
     }

@@ -4,8 +4,10 @@ import static dlm.client.internal.engine.Nanos.FOREVER;
 import static dlm.client.internal.engine.Nanos.SECOND;
 
 import dlm.client.DlmException;
+import dlm.client.ServerTooOldException;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Answer;
+import dlm.v1.Dlm.Reason;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
@@ -91,10 +93,19 @@ final class Acquisition {
           leave();
           pause.after(Engine.TOKEN_WAIT);
         } else {
-          fail(engine.failure(answer.getReason(), answer.getLimit(), answer.getDetail()));
+          fail(failureOf(answer));
         }
       }
     }
+  }
+
+  private DlmException failureOf(Answer answer) {
+    if (answer.getReason() == Reason.REASON_UNSUPPORTED && !options.selector().isEmpty()) {
+      return new ServerTooOldException(
+          "named slots are not available until all servers run 0.10 or later,"
+              + " without --compatible-with for an earlier release");
+    }
+    return engine.failure(answer.getReason(), answer.getLimit(), answer.getDetail());
   }
 
   private void waitForOwnRelease() {

@@ -63,6 +63,7 @@ public final class Engine {
 
   private final RandomGenerator random;
   private boolean closed;
+  private boolean playsOutage;
 
   /** Why the engine was aborted. */
   private @Nullable String aborted;
@@ -147,10 +148,30 @@ public final class Engine {
   private boolean admits(CompletableFuture<?> result) {
     if (closed || aborted != null) {
       result.completeExceptionally(refusal());
-    } else {
+    } else if (!failsInOutage(result)) {
       router.connect();
     }
     return !result.isDone();
+  }
+
+  /** For the fake: makes calls fail at once, as if no server had answered them in time. */
+  public void playOutage(boolean on) {
+    playsOutage = on;
+    if (on && aborted == null) {
+      List.copyOf(acquisitions.values()).forEach(call -> call.fail(playedOutage()));
+      reads.failAll(Engine::playedOutage);
+    }
+  }
+
+  boolean failsInOutage(CompletableFuture<?> call) {
+    if (playsOutage) {
+      call.completeExceptionally(playedOutage());
+    }
+    return playsOutage;
+  }
+
+  private static DlmException playedOutage() {
+    return new UnavailableException("no server answered: the test has begun an outage");
   }
 
   /** Withdraws the acquire or watch whose result was cancelled. */

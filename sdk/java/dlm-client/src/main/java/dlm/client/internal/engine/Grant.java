@@ -33,6 +33,7 @@ public final class Grant {
   public final Map<String, Long> tokens;
   public final long token;
   public final List<SlotRange> slots;
+  public final SlotMarks marks = new SlotMarks();
 
   /** Completes with the first loss before the release. */
   public final CompletableFuture<Loss> lost = new CompletableFuture<>();
@@ -167,7 +168,8 @@ public final class Grant {
   }
 
   public void extend(long nanos, CompletableFuture<Void> result) {
-    if (outlivesClose() || admits(result)) {
+    boolean usable = outlivesClose() || admits(result);
+    if (usable && !engine.failsInOutage(result)) {
       limit.extend(nanos, result);
     }
   }
@@ -181,7 +183,7 @@ public final class Grant {
   /** Appends data to a file, or deletes the file if the data is null. The result is the offset. */
   public void write(
       String lock, String file, @Nullable ByteString data, CompletableFuture<Long> result) {
-    if (admits(result)) {
+    if (admits(result) && !engine.failsInOutage(result)) {
       writes.add(lock, file, data, result);
     }
   }
@@ -235,13 +237,12 @@ public final class Grant {
   }
 
   private Ending endingFor(long keep) {
+    Ending.Builder marked = marks.newEnding(invalidated != null);
     if (invalidated == null) {
-      return Ending.newBuilder().setKeepNanos(keep).build();
+      return marked.setKeepNanos(keep).build();
     }
     if (options.keepWhenLost()) {
-      return Ending.newBuilder()
-          .setKeepNanos(Math.max(keep, options.acquire().getMinHoldNanos()))
-          .build();
+      return marked.setKeepNanos(Math.max(keep, options.acquire().getMinHoldNanos())).build();
     }
     Ending.Kind kind =
         switch (invalidated.cause()) {
@@ -249,7 +250,7 @@ public final class Grant {
           case HOLD_LIMIT -> Ending.Kind.KIND_HOLD_LIMIT;
           default -> Ending.Kind.KIND_ABORTED;
         };
-    return Ending.newBuilder().setKind(kind).build();
+    return marked.setKind(kind).build();
   }
 
   private void endWith(Ending decided) {
@@ -275,20 +276,30 @@ public final class Grant {
     }
     unansweredReleases = tokens.size();
     tokens.forEach(
-        (lock, each) -> {
-          Release.Builder release = Release.newBuilder().setLock(lock).setToken(each);
-          if (decided.getKind() != Ending.Kind.KIND_FINISHED || decided.getKeepNanos() != 0) {
-            release.setEnding(decided);
-          }
-          session.window.submit(
-              Request.newBuilder().setRelease(release), (sent, answer) -> onReleased(lock, answer));
-        });
+        (lock, each) ->
+            session.window.submit(
+                releaseOf(lock, decided), (sent, answer) -> onReleased(lock, answer)));
+  }
+
+  private Request.Builder releaseOf(String lock, Ending how) {
+    Release.Builder release =
+        Release.newBuilder().setLock(lock).setToken(requireNonNull(tokens.get(lock)));
+    if (how.getSerializedSize() != 0) {
+      release.setEnding(how);
+    }
+    return Request.newBuilder().setRelease(release);
+  }
+
+  private void releaseWithoutMinimum(String lock) {
+    Ending marked = marks.newEnding(!isCurrent()).build();
+    session.window.submit(
+        releaseOf(lock, marked), (sent, answer) -> engine.sessions.onReleased(lock));
   }
 
   private void onReleased(String lock, Answer answer) {
     if (answer.getReason()
         == Reason.REASON_INVALID) { // the minimum hold time, which must not cost the release
-      session.releaseUnused(lock, requireNonNull(tokens.get(lock)));
+      releaseWithoutMinimum(lock);
       failCall(Reasons.exception(answer));
     } else if (answer.getReason() == Reason.REASON_LOCK_REVOKED && !lost.isDone()) {
       // Any other loss came after the work, which has ended within its lease.

@@ -16,4 +16,15 @@ public record LockOptions(Acquire acquire, Ttl ttl, boolean stopEarly, boolean k
   public String name() {
     return acquire.getLock();
   }
+
+  public String selector() {
+    return acquire.getSelector();
+  }
+
+  Demand demand() {
+    return new Demand(selector(), Math.max(1, acquire.getWeight()));
+  }
+
+  /** Callers with different demands must not wait behind each other in the client (R18). */
+  record Demand(String selector, long weight) {}
 }

@@ -31,8 +31,11 @@ final class Sessions {
   /** The acquires that wait for a session, by TTL. */
   private final Map<Ttl, Set<Acquisition>> backlog = new LinkedHashMap<>();
 
-  /** The acquires that the server would not queue behind their session's own, by lock. */
-  private final Map<String, Set<Acquisition>> parked = new HashMap<>();
+  /**
+   * The acquires that the server would not queue behind their session's own, by lock and then by
+   * demand.
+   */
+  private final Map<String, Map<LockOptions.Demand, Set<Acquisition>>> parked = new HashMap<>();
 
   /** Runs after the cluster has refused a further session. */
   private final Timers.Timer atLimit;
@@ -83,12 +86,21 @@ final class Sessions {
   }
 
   void park(Acquisition call) {
-    parked.computeIfAbsent(call.options.name(), name -> new LinkedHashSet<>()).add(call);
+    parked
+        .computeIfAbsent(call.options.name(), name -> new LinkedHashMap<>())
+        .computeIfAbsent(call.options.demand(), demand -> new LinkedHashSet<>())
+        .add(call);
   }
 
   void remove(Acquisition call) {
     removeFrom(backlog, call.options.ttl(), call);
-    removeFrom(parked, call.options.name(), call);
+    Map<LockOptions.Demand, Set<Acquisition>> queues = parked.get(call.options.name());
+    if (queues != null) {
+      removeFrom(queues, call.options.demand(), call);
+      if (queues.isEmpty()) {
+        parked.remove(call.options.name());
+      }
+    }
   }
 
   private static <K> void removeFrom(Map<K, Set<Acquisition>> queues, K key, Acquisition call) {
@@ -99,9 +111,9 @@ final class Sessions {
   }
 
   void onReleased(String lock) {
-    Set<Acquisition> queue = parked.get(lock);
-    if (queue != null) {
-      queue.iterator().next().start();
+    Map<LockOptions.Demand, Set<Acquisition>> queues = parked.get(lock);
+    if (queues != null) {
+      List.copyOf(queues.values()).forEach(queue -> queue.iterator().next().start());
     }
   }
 
