@@ -17,6 +17,7 @@ export type Choice = () => readonly string[];
 const MOST_TOKENS = 8;
 const FIRST_PAUSE = 1000; // before a refused token is offered again
 const LONGEST_PAUSE = 10_000;
+const LONGEST_COSTLY_PAUSE = 60_000; // after an offer that has ended the mailbox
 
 /** A client without a token has the empty one. */
 export class Tokens {
@@ -73,7 +74,7 @@ export class Tokens {
     if (token === this.#newest && token !== this.#kept[0]) this.#offer();
   }
 
-  /** Prefers a token because another was refused. Offers that end the mailbox become ever rarer. */
+  /** Prefers a token because another was refused. Offers that end the mailbox are rarer. */
   fallBack(token: string, cause: string, { endedMailbox }: { endedMailbox: boolean }): void {
     if (this.#kept[0] === this.#newest && token !== this.#newest) {
       // A new key is usually refused once.
@@ -81,7 +82,7 @@ export class Tokens {
         this.#warned = true;
         warn(`the new token is refused, so an earlier one stays in use: ${cause}`);
       }
-      const pause = endedMailbox ? this.#pause : Math.min(this.#pause, LONGEST_PAUSE);
+      const pause = Math.min(this.#pause, endedMailbox ? LONGEST_COSTLY_PAUSE : LONGEST_PAUSE);
       [this.#offerAt, this.#pause] = [now() + pause, 2 * pause];
     }
     this.#prefer(token);

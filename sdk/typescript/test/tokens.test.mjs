@@ -6,6 +6,8 @@ import { text } from "node:stream/consumers";
 import { describe, test } from "node:test";
 import { inspect } from "node:util";
 import { Client } from "dlm-client";
+import { now } from "../dist/clock.js";
+import { Tokens } from "../dist/tokens.js";
 import { eventually, scripted } from "./harness.mjs";
 import { Site } from "./oidc.mjs";
 
@@ -156,6 +158,15 @@ test("a refused acquire does not fail a queued one", async (t) => {
   site.write();
   await eventually(() => site.count(site.first, "renew") >= 2);
   await finish();
+});
+
+test("a refused token is offered again within a minute", () => {
+  const tokens = new Tokens(() => "new");
+  for (let offers = 1; offers <= 20; offers++) {
+    tokens.fallBack("old", "denied", { endedMailbox: true });
+    tokens.maintain(now() + 60_000);
+    assert.equal(tokens.offers, offers);
+  }
 });
 
 test("no error shows a token", async (t) => {

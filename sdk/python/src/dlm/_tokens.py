@@ -18,6 +18,7 @@ Choice = Callable[[], Sequence[str]]  # returns the tokens that a request may us
 _MOST_TOKENS = 8
 _FIRST_PAUSE = 1.0  # before a refused token is offered again
 _LONGEST_PAUSE = 10.0
+_LONGEST_COSTLY_PAUSE = 60.0  # after an offer that has ended the mailbox
 
 
 class Tokens:
@@ -67,12 +68,12 @@ class Tokens:
             self._offer()
 
     def fall_back(self, token: str, cause: str, *, ended_mailbox: bool) -> None:
-        """Prefers a token because another was refused. Offers that end the mailbox become ever rarer."""
+        """Prefers a token because another was refused. Offers that end the mailbox are rarer."""
         if self._kept[0] == self._newest != token:
             if self._pause > _FIRST_PAUSE and not self._warned:  # a new key is usually refused once
                 self._warned = True
                 warn(f"the new token is refused, so an earlier one stays in use: {cause}")
-            pause = self._pause if ended_mailbox else min(self._pause, _LONGEST_PAUSE)
+            pause = min(self._pause, _LONGEST_COSTLY_PAUSE if ended_mailbox else _LONGEST_PAUSE)
             self._offer_at, self._pause = _clock.now() + pause, 2 * pause
         self._prefer(token)
 
