@@ -38,6 +38,9 @@ func drawn(seed uint64) func(*run) {
 			if r.abandonsSafely(l) {
 				scripts = append(scripts, func() { p.drawnTimeouts(seed) })
 			}
+			if l.has(hasPools | hasNamedSlots) {
+				scripts = append(scripts, func() { p.drawnMarks(seed) })
+			}
 			if r.hasCalls(l) {
 				scripts = append(scripts, func() { p.drawnCalls(seed) })
 			}

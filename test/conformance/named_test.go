@@ -9,6 +9,7 @@ import (
 
 	"dlm/client"
 	"dlm/test/conformance/protocol"
+	"dlm/test/conformance/proxy"
 )
 
 const phonePool = "phones"
@@ -31,8 +32,10 @@ func twoOf(asked request) request {
 }
 
 // applyPhones replaces the inventory.
-func (r *run) applyPhones(names ...string) {
-	command := protocol.Command{Op: "apply", Request: request{Lock: r.prefix + phonePool}}
+func (r *run) applyPhones(names ...string) { r.applyInventory(phonePool, names...) }
+
+func (r *run) applyInventory(pool string, names ...string) {
+	command := protocol.Command{Op: "apply", Request: request{Lock: r.prefix + pool}}
 	var specs []client.SlotSpec
 	for _, name := range names {
 		command.Inventory = append(command.Inventory, protocol.Slot{Name: name, Attributes: phones[name].Attributes})
@@ -216,4 +219,23 @@ func withoutNamedSlots(r *run) {
 		a.acquire(anyPhone).requirePhones().release()
 		bystander.finish()
 	})
+}
+
+// drawnMarks selects a slot under faults. A grant that a fault wastes may leave it dirty, but never clean.
+func (p *process) drawnMarks(seed uint64) {
+	r, name := p.run, p.library.name+"/phones"
+	r.applyInventory(name, "pixel", "galaxy", "iphone")
+	a := p.actor("marker", forever)
+	a.inject(proxy.Drawn(seed, name, proxy.Faults, 6, shortLease/2))
+	source, marked := proxy.Source(seed, name, 0), false
+	for range 3 {
+		h := a.acquire(request{Lock: name, Pool: true, Select: new("os=ios")})
+		got := h.send("named_slots").ok().NamedSlots
+		r.require(len(got) == 1 && got[0].Name == "iphone", result, "%s has the slots %+v", a.name, got)
+		r.require(got[0].Dirty || marked, result, "%s has a clean slot that nobody has marked", a.name)
+		if marked = source.IntN(2) == 0; marked {
+			h.markClean()
+		}
+		h.release()
+	}
 }

@@ -69,6 +69,7 @@ export abstract class Backend implements Owner {
     this.closed = true;
     for (const hold of [...this.holds].reverse()) hold.lose("the client was closed", "client_closed"); // so that no waiter moves up
     for (const hold of [...this.holds]) hold.notify();
+    for (const hold of [...this.holds]) if (hold.endsWithClient()) void hold.end();
     return this.windDown([...this.holds].filter((hold) => hold.scoped), GRACE);
   }
 

@@ -10,6 +10,7 @@ import { randomUUID } from "node:crypto";
 import { afterTurn, Alarm, jitter, now, sleep, soon, timerAt } from "./clock.js";
 import { checked, type Cluster, LARGE, type Query, type Reply, Route, SLOW_LINK } from "./cluster.js";
 import { AccessDeniedError, DlmError, fromResponse, InvalidArgumentError, UnavailableError } from "./errors.js";
+import type { Slot } from "./slots.js";
 import type { Choice } from "./tokens.js";
 
 const MOST_REQUESTS = 256;
@@ -43,6 +44,7 @@ export interface Result {
   message?: string;
   token?: string;
   slots?: number[];
+  named_slots?: Slot[];
   also?: { lock: string; token: string; slots?: number[] }[];
   held_ms?: number;
   limit_ms?: number;

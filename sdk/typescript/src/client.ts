@@ -3,7 +3,7 @@ import { link } from "./clock.js";
 import { Engine } from "./engine.js";
 import { closedError, InvalidArgumentError, NotAcquiredError } from "./errors.js";
 import { Hold } from "./hold.js";
-import { groupOf, type Held, type HeldLock, type LockGroup, lockOf } from "./lock.js";
+import { groupOf, type Held, type HeldLock, type LockGroup, lockOf, type PoolLock } from "./lock.js";
 import type { Leader } from "./observer.js";
 import type { ClientOptions, LeadOptions, LockOptions, ObserveOptions, QueryOptions, ReadOptions, TryOptions } from "./options.js";
 import { check, checkName, namesOf, requestOf } from "./request.js";
@@ -11,11 +11,18 @@ import { settingsOf } from "./settings.js";
 import type { LockState, StoredFile } from "./state.js";
 
 type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
+// The overloads for these options have PoolLock as a type parameter, which the compiler ignores when it
+// compares overloads. So a subclass or a mock that knows only HeldLock is still a Client.
+type OfPool = { pool: true } | { select: string };
+type InBackground = { releaseInBackground: true };
 
 const ENDED = new Error("the call has ended"); // an abort without a reason would make one each time
 const CLIENT_OPTIONS = ["servers", "ca", "cert", "key", "token", "tokenFile", "label", "retryForMs"];
 const LEAD_OPTIONS = ["ttlMs", "waitMs", "signal", "value"];
-const LOCK_OPTIONS = [...LEAD_OPTIONS, "mode", "permits", "pool", "weight", "holdLimitMs", "lockDelayMs", "atLeastMs", "ifAvailable", "releaseInBackground"];
+const LOCK_OPTIONS = [
+  ...LEAD_OPTIONS,
+  "mode", "permits", "pool", "select", "weight", "holdLimitMs", "lockDelayMs", "atLeastMs", "ifAvailable", "releaseInBackground",
+];
 
 /** Without types, a misspelled option such as `ttl` would be ignored. */
 function checkOptions(options: object, known: string[]): void {
@@ -48,6 +55,8 @@ export class Client {
    * with the callback's error if it has one, and otherwise with LockLostError if the lock was lost.
    */
   request<T>(name: string, callback: Callback<HeldLock, T>): Promise<T>;
+  request<T, L extends PoolLock = PoolLock>(name: string, options: LockOptions & OfPool, callback: Callback<L, T>): Promise<T>;
+  request<T, L extends PoolLock = PoolLock>(name: string, options: TryOptions & OfPool, callback: Callback<L | null, T>): Promise<T>;
   request<T>(name: string, options: LockOptions, callback: Callback<HeldLock, T>): Promise<T>;
   request<T>(name: string, options: TryOptions, callback: Callback<HeldLock | null, T>): Promise<T>;
   request<T>(name: string, options: LockOptions | TryOptions | Callback<HeldLock, T>, callback?: Callback<HeldLock, T>): Promise<T> {
@@ -55,6 +64,11 @@ export class Client {
     return this.#run([name], options, callback, lockOf);
   }
 
+  /** Acquires slots of a pool, which the caller must release. */
+  acquire<L extends PoolLock = PoolLock>(name: string, options: LockOptions & OfPool & InBackground): Promise<L & Disposable>;
+  acquire<L extends PoolLock = PoolLock>(name: string, options: TryOptions & OfPool & InBackground): Promise<(L & Disposable) | null>;
+  acquire<L extends PoolLock = PoolLock>(name: string, options: LockOptions & OfPool): Promise<L>;
+  acquire<L extends PoolLock = PoolLock>(name: string, options: TryOptions & OfPool): Promise<L | null>;
   /** Acquires a lock whose release does not wait, so that a plain `using` can release it too. */
   acquire(name: string, options: LockOptions & { releaseInBackground: true }): Promise<HeldLock & Disposable>;
   acquire(name: string, options: TryOptions & { releaseInBackground: true }): Promise<(HeldLock & Disposable) | null>;

@@ -45,6 +45,8 @@ export interface Query {
   aside?: boolean;
   /** By default, those for reads. */
   tokens?: Choice;
+  /** Whether a proxy's refusal is final, with the reason "route_refused". */
+  refusable?: boolean;
 }
 
 interface Failure {
@@ -139,6 +141,10 @@ export class Cluster {
   deletes = false;
   /** Likewise, whether a batch can take slots of a pool. */
   pools = false;
+  /** Likewise, whether a batch can have a selector. */
+  namedSlots = false;
+  /** Whether the client has warned that a proxy refuses to list holds. */
+  warnedOfListing = false;
   readonly #clusterOf = new Map<Server, string>();
 
   constructor(
@@ -396,6 +402,7 @@ class Copies {
 
   #failed(server: Server, exchange: Exchange, error: DlmError, time: number): void {
     const firstFailure = !this.route.failures.has(server);
+    if (this.call.refusable && isRefusal(exchange, error)) error = new DlmError(error.message, "route_refused");
     this.route.failures.set(server, error);
     if (error instanceof InvalidArgumentError || neverConnected(exchange.error)) this.route.unrefused--;
     if (!exchange.status) server.close(); // whatever broke this connection has probably broken the idle ones too
@@ -411,6 +418,12 @@ class Copies {
       this.#nextCopy = time + this.#backoff * jitter(0.5, 1);
     }
   }
+}
+
+/** Reports whether a proxy has answered by itself, and not because of an outage or overload. */
+function isRefusal({ status, error }: Exchange, { reason }: DlmError): boolean {
+  if (error || reason !== "unavailable") return false;
+  return status < 500 && status !== 408 && status !== 429;
 }
 
 function signatureOf({ signature, body, path }: Query): string | undefined {

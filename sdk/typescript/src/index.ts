@@ -2,8 +2,9 @@
 
 export { Client } from "./client.js";
 export type { ClientOptions, LeadOptions, LockOptions, ObserveOptions, QueryOptions, ReadOptions, TryOptions } from "./options.js";
-export type { HeldLock, Lock, LockGroup, LockPart } from "./lock.js";
+export type { HeldLock, Lock, LockGroup, LockPart, PoolLock } from "./lock.js";
 export type { Leader } from "./observer.js";
+export type { Slot } from "./slots.js";
 export type { Holder, LockState, StoredFile, Waiter } from "./state.js";
 export {
   AccessDeniedError,

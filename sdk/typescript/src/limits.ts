@@ -7,7 +7,16 @@
 
 import type { Call, Result, Window } from "./batch.js";
 import { now } from "./clock.js";
+import { hasReason } from "./errors.js";
 import { type Hold, TRUST } from "./hold.js";
+import { warn } from "./warnings.js";
+
+const MOST_DRIFT = 1.5; // with the highest drift-ppm that a cluster accepts
+
+/** Returns the factor by which the server has shortened a hold limit in its answer. */
+export function impliedDrift(limitMs: number, { limit_ms: lasts = 0 }: Result): number {
+  return Math.min(limitMs / lasts, MOST_DRIFT);
+}
 
 /** A renewal. Cluster time reached its stamp between `sent` and `arrived`. */
 interface Sample {
@@ -60,7 +69,7 @@ export class Limit {
 export class Limits {
   readonly #of = new Map<Hold, Limit>();
   #sample?: Sample;
-  #verifying = false;
+  #verifying?: AbortController;
 
   constructor(private readonly window: Window) {}
 
@@ -78,6 +87,17 @@ export class Limits {
 
   remove(hold: Hold): void {
     this.#of.delete(hold);
+    if (this.#of.size === 0) this.#verifying?.abort();
+  }
+
+  stopIfUnneeded(): void {
+    if (this.#verifying && ![...this.#of.keys()].some((hold) => hold.isLimited())) this.#verifying.abort();
+  }
+
+  /** Returns the higher of the reported and the implied factor. Without either, it assumes the worst. */
+  drift(implied: number): number {
+    const reported = this.#sample ? 1 + this.#sample.driftPpm / 1e6 : 0;
+    return Math.max(reported, implied) || MOST_DRIFT;
   }
 
   onRenewal({ stamp_ms: stamp, drift_ppm: driftPpm = 0, held_ms = 0 }: Result, { sent }: Call): void {
@@ -88,6 +108,7 @@ export class Limits {
     const unverified = new Map<Hold, Limit>();
     for (const [hold, limit] of this.#of) {
       this.#recount(hold, limit);
+      hold.countUnanswered();
       if ((limit.inDoubt || limit.leader !== leader) && hold.isLimited()) unverified.set(hold, limit);
     }
     if (unverified.size > 0 && !this.#verifying) void this.#verify(unverified, leader, leaseEnd);
@@ -98,10 +119,17 @@ export class Limits {
     hold.capLimit(limit.end);
   }
 
+  #warnIfRefused(error: unknown): undefined {
+    const { cluster } = this.window.channel;
+    if (!hasReason(error, "route_refused") || cluster.warnedOfListing) return;
+    cluster.warnedOfListing = true;
+    warn(`a proxy refuses /v1/sessions/holds, so hold limits cannot be verified: ${error.message}`);
+  }
+
   async #verify(limits: Map<Hold, Limit>, leader: string | undefined, deadline: number): Promise<void> {
-    this.#verifying = true;
-    const listed = await listHolds(this.window, deadline).catch(() => undefined);
-    this.#verifying = false;
+    this.#verifying = new AbortController();
+    const listed = await listHolds(this.window, deadline, this.#verifying.signal).catch((error) => this.#warnIfRefused(error));
+    this.#verifying = undefined;
     if (!listed) return; // the next renewal asks again
     for (const [hold, limit] of limits) {
       if (this.#of.get(hold) !== limit) continue; // it was extended or released meanwhile
@@ -117,7 +145,7 @@ export class Limits {
 }
 
 /** Returns the holds that the leader has of a session, by token. */
-async function listHolds(window: Window, deadline: number): Promise<Map<string, Listed>> {
+async function listHolds(window: Window, deadline: number, signal: AbortSignal): Promise<Map<string, Listed>> {
   const { cluster, clusterId } = window.channel;
   const holds = new Map<string, Listed>();
   for (let after = "0"; ; ) {
@@ -129,6 +157,8 @@ async function listHolds(window: Window, deadline: number): Promise<Map<string, 
       cluster: clusterId,
       tokens: () => [window.token],
       deadline,
+      signal,
+      refusable: true,
     });
     for (const hold of body.holds) holds.set(hold.token, hold);
     if (!body.more) return holds;

@@ -9,6 +9,7 @@ import { ServerTooOldError } from "./errors.js";
 import * as fallback from "./fallback.js";
 import { GRACE } from "./hold.js";
 import type { Request } from "./request.js";
+import { cut } from "./text.js";
 
 /** Names of files and directories that say nothing about a program. */
 const GENERIC = /^((index|main)(\.[cm]?[jt]s)?|bin|build|dist|lib|out|src)$/;
@@ -54,6 +55,7 @@ export class Opener {
     cluster.endings = features.includes("endings");
     cluster.groups = this.batches && features.includes("batch_also");
     cluster.pools = this.batches && features.includes("pools");
+    cluster.namedSlots = this.batches && features.includes("named_slots");
     cluster.deletes = features.includes("batch_delete");
     cluster.tokens.openedWith(opened.exchange.token);
     cluster.kept.onSession(() => this.#mayHaveSessions());
@@ -75,9 +77,4 @@ function programAndHost(): string {
   const names = isAbsolute(script) ? script.split(sep) : [];
   const program = names.reverse().find((name) => !GENERIC.test(name)) || "node";
   return `${cut(program, 40)} ${cut(hostname(), 64)}`;
-}
-
-/** Cuts text between two characters. */
-function cut(text: string, bytes: number): string {
-  return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(bytes)).read);
 }

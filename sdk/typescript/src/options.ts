@@ -40,6 +40,11 @@ export interface LockOptions extends LeadOptions {
    * and the reason "other_permits" as soon as fewer than `weight` are.
    */
   pool?: boolean;
+  /**
+   * Takes only named slots that meet all terms, as in "os=android,name!=pixel-a". It implies `pool`. Fails
+   * with the reason "other_permits" if too few slots match, and waits while they are disabled.
+   */
+  select?: string;
   /** How many permits or slots to take. Default: 1. */
   weight?: number;
   /** Lose the lock after this long, even though the process is alive. */

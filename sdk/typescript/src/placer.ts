@@ -15,7 +15,7 @@ import { type DlmError, LimitExceededError, NotAcquiredError, tooOld, Unavailabl
 import { GRACE, type Hold } from "./hold.js";
 import type { Opener } from "./opener.js";
 import { Queues } from "./queues.js";
-import { unsupported } from "./request.js";
+import { lockOfQueue, unsupported } from "./request.js";
 import { type Placer, Session } from "./session.js";
 import { SingleSession } from "./single.js";
 
@@ -47,7 +47,7 @@ export class SessionPlacer implements Placer {
     hold.awaitGrant(this.#withdraw);
     this.#backlog.append(hold);
     if (hold.giveUp < Infinity) hold.setTimer(hold.giveUp, () => this.#timeOut(hold));
-    this.#place(hold.request.names);
+    this.#place(hold.request.queues);
   }
 
   readonly #withdraw = (hold: Hold): void => {
@@ -58,7 +58,7 @@ export class SessionPlacer implements Placer {
       this.#leaveBacklog(hold);
       hold.onReleased();
     }
-    this.#place(hold.request.names);
+    this.#place(hold.request.queues);
     if (this.#opening && this.#backlog.isEmpty() && this.#route.failures.size > 0) this.#route.interrupt();
   };
 
@@ -83,7 +83,7 @@ export class SessionPlacer implements Placer {
       const hold = this.#backlog.first(name);
       if (!hold || hold === tried) continue; // a group is not tried again for each of its locks
       tried = hold;
-      if (this.#send(hold)) pending.push(...hold.request.names);
+      if (this.#send(hold)) pending.push(...hold.request.queues);
     }
   }
 
@@ -118,7 +118,7 @@ export class SessionPlacer implements Placer {
   #mayAsk({ request, behind }: Hold): boolean {
     if (behind.some((earlier) => !earlier.released)) return false;
     const most = request.shared ? MOST_SHARED_WAITERS : MOST_EXCLUSIVE_WAITERS;
-    return request.names.every((name) => this.#asking.of(name).size < most);
+    return request.queues.every((name) => this.#asking.of(name).size < most);
   }
 
   update(claim: Claim): void {
@@ -126,9 +126,9 @@ export class SessionPlacer implements Placer {
     for (const hold of this.#crowdedOut) {
       if (!this.#hasRoom()) break;
       this.#crowdedOut.delete(hold);
-      this.#place(hold.request.names);
+      this.#place(hold.request.queues);
     }
-    this.#place(claim.hold.request.names);
+    this.#place(claim.hold.request.queues);
   }
 
   /** Puts the users of claims back at the front of the backlog. */
@@ -142,7 +142,7 @@ export class SessionPlacer implements Placer {
     this.#backlog.prepend(moved);
     this.#place(moved.names());
     for (const { hold } of claims) {
-      for (const earlier of hold.behind) earlier.afterRelease(() => this.#place(hold.request.names));
+      for (const earlier of hold.behind) earlier.afterRelease(() => this.#place(hold.request.queues));
     }
   }
 
@@ -233,13 +233,13 @@ export class SessionPlacer implements Placer {
   /** Reports whether other users of a lock are what keeps its backlog from the server. */
   #isTaken(name: string): boolean {
     if ([...this.#asking.of(name)].some((hold) => this.#claims.get(hold)!.queued)) return true;
-    return this.#full !== undefined && this.#sessions.some((session) => session.holds(name));
+    return this.#full !== undefined && this.#sessions.some((session) => session.holds(lockOfQueue(name)));
   }
 
   /** The opening has a deadline of its own, so its route never counts as stalled. */
   #stall(hold: Hold): Route {
     const claim = this.#claims.get(hold);
-    const queued = claim?.queued ?? hold.request.names.some((name) => this.#isTaken(name));
+    const queued = claim?.queued ?? hold.request.queues.some((name) => this.#isTaken(name));
     const user = claim ?? (this.#opening ? undefined : this.#sessions.at(-1));
     return user?.window.channel.stall(queued) ?? this.#route;
   }

@@ -2,6 +2,7 @@
  * Waiting holds by lock. As on the server, a group is in the queue of each of its locks.
  *
  * All queues agree on the order of two holds, so some hold is always the first in all of its own.
+ * Each selector and weight counts as a lock here, so that nobody waits behind a caller for other slots.
  */
 
 import type { Hold } from "./hold.js";
@@ -24,7 +25,7 @@ export class Queues {
   }
 
   holds(): Hold[] {
-    return [...this.#byLock].flatMap(([name, queue]) => [...queue].filter((hold) => hold.request.name === name));
+    return [...this.#byLock].flatMap(([name, queue]) => [...queue].filter((hold) => hold.request.queues[0] === name));
   }
 
   first(name: string): Hold | undefined {
@@ -32,11 +33,11 @@ export class Queues {
   }
 
   isNext(hold: Hold): boolean {
-    return hold.request.names.every((name) => this.first(name) === hold);
+    return hold.request.queues.every((name) => this.first(name) === hold);
   }
 
   append(hold: Hold): void {
-    for (const name of hold.request.names) this.#byLock.set(name, (this.#byLock.get(name) ?? new Set<Hold>()).add(hold));
+    for (const name of hold.request.queues) this.#byLock.set(name, (this.#byLock.get(name) ?? new Set<Hold>()).add(hold));
   }
 
   prepend(front: Queues): void {
@@ -44,7 +45,7 @@ export class Queues {
   }
 
   remove(hold: Hold): void {
-    for (const name of hold.request.names) {
+    for (const name of hold.request.queues) {
       const queue = this.#byLock.get(name);
       queue?.delete(hold);
       if (queue?.size === 0) this.#byLock.delete(name);
@@ -55,8 +56,8 @@ export class Queues {
   awaitedLocks(hold: Hold): string[] {
     const holds = new Set([hold]);
     for (const { request } of holds) {
-      for (const name of request.names) holds.add(this.first(name) ?? hold);
+      for (const name of request.queues) holds.add(this.first(name) ?? hold);
     }
-    return [...holds].flatMap(({ request }) => request.names);
+    return [...holds].flatMap(({ request }) => request.queues);
   }
 }

@@ -2,14 +2,17 @@
 
 import { InvalidArgumentError } from "./errors.js";
 import type { LockOptions, TryOptions } from "./options.js";
+import { parseSelector } from "./slots.js";
 
 export interface Request {
   /** The first of `names`. */
   readonly name: string;
   readonly names: readonly string[];
+  /** Those in which it waits inside the process. */
+  readonly queues: readonly string[];
   /** In seconds, as are the durations in `fields`. */
   readonly ttl?: number;
-  readonly fields: { permits?: number; pool?: true; weight?: number; value?: string; hold_limit?: number; lock_delay?: number };
+  readonly fields: { permits?: number; pool?: true; selector?: string; weight?: number; value?: string; hold_limit?: number; lock_delay?: number };
   readonly shared: boolean;
   /** Whether a loss is reported early, to leave a leader time to stop. */
   readonly leads: boolean;
@@ -51,11 +54,26 @@ function seconds(ms: number | undefined): number | undefined {
   return ms && ms < Infinity ? ms / 1000 : undefined;
 }
 
+function selectorOf(names: readonly string[], options: LockOptions | TryOptions): string | undefined {
+  const { select, pool } = options;
+  // Without `pool`, an unset variable would take the whole pool exclusively.
+  if (select === undefined && (pool || !("select" in options))) return undefined;
+  parseSelector(select);
+  check(pool !== false, "select takes slots of a pool, so pool cannot be false");
+  check(names.length === 1, "select takes one pool; acquire the other locks separately");
+  return select;
+}
+
+export function lockOfQueue(queue: string): string {
+  return queue.split("\0")[0]!;
+}
+
 /** Refuses an acquire that every cluster would refuse, whatever its limits. */
 export function requestOf(names: readonly string[], options: LockOptions | TryOptions, leads: boolean): Request {
   const { ifAvailable, waitMs = Infinity, value, atLeastMs = 0, holdLimitMs = Infinity, releaseInBackground = false } = options;
   const [permits, weight] = [countOf("permits", options.permits), countOf("weight", options.weight)];
-  const pool = options.pool || undefined; // an older server refuses the field even if it is false
+  const selector = selectorOf(names, options);
+  const pool = options.pool || Boolean(selector) || undefined; // an older server refuses the field even if it is false
   const mode = String(options.mode ?? (permits || pool ? "shared" : "")).toLowerCase() || "exclusive";
   check(!ifAvailable || !options.waitMs, "ifAvailable does not wait, so it cannot have waitMs");
   check(mode === "exclusive" || mode === "shared", 'mode must be "exclusive" or "shared"');
@@ -73,15 +91,17 @@ export function requestOf(names: readonly string[], options: LockOptions | TryOp
   check(typeof releaseInBackground === "boolean", "releaseInBackground must be a boolean");
   check(atLeastMs < Infinity, "atLeastMs must be finite");
   check(atLeastMs <= holdLimitMs, "atLeastMs cannot be longer than holdLimitMs");
-  const fields = { mode, permits, pool, weight, value, hold_limit: seconds(holdLimitMs), lock_delay: seconds(options.lockDelayMs) };
+  const fields = { mode, permits, pool, selector, weight, value, hold_limit: seconds(holdLimitMs), lock_delay: seconds(options.lockDelayMs) };
   const ttl = seconds(options.ttlMs);
   const shared = mode === "shared";
   const name = names[0]!;
-  return { name, names, ttl, fields, shared, leads, releaseInBackground, waitMs: ifAvailable ? 0 : waitMs, atLeastMs, holdLimitMs };
+  const queues = selector ? [[name, selector, weight ?? 1].join("\0")] : names;
+  return { name, names, queues, ttl, fields, shared, leads, releaseInBackground, waitMs: ifAvailable ? 0 : waitMs, atLeastMs, holdLimitMs };
 }
 
 /** Returns what a request needs and the cluster is too old to do, or "". Such a request would fail its whole batch. */
-export function unsupported({ names, fields }: Request, cluster: { groups: boolean; pools: boolean }): string {
+export function unsupported({ names, fields }: Request, cluster: { groups: boolean; pools: boolean; namedSlots: boolean }): string {
+  if (fields.selector && !cluster.namedSlots) return "select named slots";
   if (fields.pool && !cluster.pools) return "have pools";
   return names.length > 1 && !cluster.groups ? "acquire several locks at once" : "";
 }

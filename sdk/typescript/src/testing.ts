@@ -3,11 +3,13 @@
 import { Backend } from "./backend.js";
 import { Client } from "./client.js";
 import { testClock } from "./clock.js";
-import { InvalidArgumentError, NotAcquiredError, NotFoundError } from "./errors.js";
+import { InvalidArgumentError, NotAcquiredError, NotFoundError, UnavailableError } from "./errors.js";
 import { type End, type Grant, type Hold, MOST_SLOTS, type Part, TRUST } from "./hold.js";
+import { type Devices, devicesOf, Inventory } from "./inventory.js";
 import { type Leader, same } from "./observer.js";
 import { type Queries, withAge, withDelay } from "./queries.js";
 import { check, checkName, MOST_POOL_SLOTS } from "./request.js";
+import { matches, parseSelector, type Term } from "./slots.js";
 import type { Holder, LockState, StoredFile, Waiter } from "./state.js";
 
 /** The slots from `first` up to, but without, `end`. */
@@ -22,6 +24,7 @@ class Claim implements Grant {
   readonly weight: number;
   /** In a pool, they only bound the numbers of its slots. */
   readonly permits: number | undefined;
+  readonly terms: Term[];
   readonly locks: Lock[];
   /** Its slots of each lock. A weight may be too large to list them. */
   readonly spans = new Map<Lock, Span[]>();
@@ -38,11 +41,13 @@ class Claim implements Grant {
     this.#since = table.now();
     this.weight = hold.request.fields.weight ?? 1;
     this.permits = hold.request.fields.pool ? MOST_POOL_SLOTS : hold.request.fields.permits;
+    this.terms = hold.request.fields.selector ? parseSelector(hold.request.fields.selector) : [];
     this.locks = hold.request.names.map((name) => table.lock(name));
   }
 
   acquire(): void {
     const { hold, locks } = this;
+    if (!this.table.available) return hold.fail(outage());
     const conflict = locks.map((lock) => lock.conflict(this)).find(Boolean);
     if (conflict) return hold.fail(conflict);
     hold.awaitGrant(() => this.end("finished", false));
@@ -63,7 +68,10 @@ class Claim implements Grant {
       lock.admit(this);
       const listed = this.weight > MOST_SLOTS ? [] : (this.spans.get(lock) ?? []);
       const slots = listed.flatMap(([first, end]) => Array.from({ length: end - first }, (_, index) => first + index));
-      return { name: lock.name, token: ++table.lastToken, slots };
+      const { pool } = lock;
+      const namedSlots = pool?.inventory?.describe(slots);
+      pool?.inventory?.mark(hold.request.shared ? slots : pool.numbers(), { dirty: true });
+      return { name: lock.name, token: ++table.lastToken, slots, namedSlots };
     });
     const lease = { ttl: 1000 * (hold.request.ttl ?? DEFAULT_TTL), until: Infinity };
     hold.grant(this, parts, lease, table.now() + TRUST * hold.limitMs);
@@ -71,6 +79,7 @@ class Claim implements Grant {
   }
 
   extend(limitMs: number): Promise<number> {
+    this.table.checkAvailable();
     return Promise.resolve(this.table.now() + TRUST * limitMs);
   }
 
@@ -92,6 +101,7 @@ class Claim implements Grant {
   }
 
   end(how: End, keep: boolean): void {
+    this.#markSlots(how);
     this.kept = keep && this.revoked.size === 0;
     if (this.kept) {
       this.hold.setTimer(this.hold.keepUntil(), () => this.expire());
@@ -100,6 +110,14 @@ class Claim implements Grant {
       this.#leave(this.revoked.size > 0 || how !== "finished");
     }
     this.hold.onReleased();
+  }
+
+  #markSlots(how: End): void {
+    const { pool, holders } = this.locks[0]!;
+    if (!pool?.inventory || !holders.includes(this) || this.revoked.size > 0) return;
+    const { slots } = this.hold.parts[0]!;
+    if (this.hold.clean && how === "finished") pool.inventory.mark(slots, { dirty: false });
+    if (this.hold.disabledFor !== undefined) for (const slot of slots) pool.disabled.add(slot);
   }
 
   /** The end of a kept hold is no loss. */
@@ -124,6 +142,7 @@ class Claim implements Grant {
   }
 
   append({ name }: Part, file: string, data: Buffer): Promise<number> {
+    this.table.checkAvailable();
     const { appendBytes } = this.table;
     check(data.length <= appendBytes, `the append has ${data.length} bytes, but the fake's appendBytes is ${appendBytes}`);
     const { lock, content } = this.table.files.get(file) ?? { lock: name, content: Buffer.alloc(0) };
@@ -133,6 +152,7 @@ class Claim implements Grant {
   }
 
   delete({ name }: Part, file: string): Promise<unknown> {
+    this.table.checkAvailable();
     this.#checkWriter(name, file, this.table.file(file).lock);
     return Promise.resolve(this.table.files.delete(file));
   }
@@ -144,7 +164,11 @@ class Claim implements Grant {
 }
 
 function noPool(name: string): NotFoundError {
-  return new NotFoundError(`there is no pool "${name}"; the fake's setPool defines one`, "not_found");
+  return new NotFoundError(`there is no pool "${name}"; the fake's setPool or applyInventory defines one`, "not_found");
+}
+
+function outage(): UnavailableError {
+  return new UnavailableError("no server answered: the test has begun an outage", "unavailable");
 }
 
 function otherPermits(why: string): InvalidArgumentError {
@@ -158,11 +182,16 @@ function checkUpTo(name: string, value: number, most: number): void {
 class Pool {
   size = 0;
   readonly disabled = new Set<number>();
+  inventory?: Inventory;
 
   constructor(private readonly lock: Lock) {}
 
+  numbers(): number[] {
+    return this.inventory?.slots.map(({ number }) => number) ?? [...Array(this.size).keys()];
+  }
+
   #inService(below: number): number[] {
-    return [...Array(Math.min(this.size, below)).keys()].filter((slot) => !this.disabled.has(slot));
+    return this.numbers().filter((slot) => slot < below && !this.disabled.has(slot));
   }
 
   isPaused(): boolean {
@@ -175,9 +204,61 @@ class Pool {
     return this.#inService(below).filter((slot) => !taken[slot]);
   }
 
-  conflict({ permits, weight }: Claim): InvalidArgumentError | undefined {
+  /** Returns the named slots that a shared claim allows, also the disabled ones. */
+  #matches({ terms, permits = 0 }: Claim): number[] {
+    const selected = this.inventory!.slots.filter((slot) => terms.every((term) => matches(slot, term)));
+    return selected.map(({ number }) => number).filter((number) => number < permits);
+  }
+
+  /** Returns the named slots that a waiter keeps from younger ones. */
+  #claimedBy(waiter: Claim): number[] {
+    if (!waiter.hold.request.shared) return this.numbers();
+    const usable = this.#matches(waiter).filter((slot) => !this.disabled.has(slot));
+    return usable.length >= waiter.weight ? usable : [];
+  }
+
+  /** Returns the slots that a shared waiter could get now. */
+  unclaimed(claim: Claim): number[] {
+    if (!this.inventory) return this.free(claim.permits ?? 0);
+    const free = new Set(this.free());
+    const slots = new Set(this.#matches(claim).filter((slot) => free.has(slot)));
+    for (const older of this.lock.waiters) {
+      if (older === claim || slots.size === 0) break;
+      for (const slot of this.#claimedBy(older)) slots.delete(slot);
+    }
+    return [...slots];
+  }
+
+  admits(claim: Claim): boolean {
+    if (claim.hold.request.shared) return claim.weight <= this.unclaimed(claim).length;
+    const { waiters } = this.lock;
+    return waiters.slice(0, waiters.indexOf(claim)).every((older) => this.#claimedBy(older).length === 0);
+  }
+
+  apply(devices: Devices): void {
+    const { name, holders } = this.lock;
+    if (holders.length > 0 && !this.inventory) {
+      throw new InvalidArgumentError(`"${name}" cannot get its first names while it has holders`, "in_use");
+    }
+    const inventory = (this.inventory ??= new Inventory());
+    const exclusive = holders.some(({ hold }) => !hold.request.shared);
+    const taken = exclusive ? this.numbers() : this.lock.taken().map(([slot]) => slot);
+    const held = inventory.alteredBy(devices).find(({ number }) => taken.includes(number));
+    if (held) throw new InvalidArgumentError(`the held slot "${held.name}" cannot be changed or removed`, "in_use");
+    const removed = inventory.apply(devices);
+    this.size = inventory.size;
+    for (const slot of this.disabled) if (removed.includes(slot) || slot >= this.size) this.disabled.delete(slot);
+  }
+
+  conflict(claim: Claim): InvalidArgumentError | undefined {
+    const { permits, weight, terms } = claim;
     const { name } = this.lock;
     if (!permits) return otherPermits(`"${name}" is a pool, so a shared acquire must ask for slots of it`);
+    if (this.inventory) {
+      const { length } = this.#matches(claim);
+      return weight <= length ? undefined : otherPermits(`the acquire needs ${weight} slots, but "${name}" has ${length} that match`);
+    }
+    if (terms.length > 0) return otherPermits(`the slots of "${name}" have no names to select; the fake's applyInventory adds them`);
     const usable = this.#inService(permits).length;
     if (weight <= usable || this.isPaused()) return undefined;
     return otherPermits(`the acquire needs ${weight} slots, but "${name}" has ${usable} in service for it`);
@@ -233,10 +314,10 @@ class Lock {
     return this.#delays > 0 ? Math.max(1, this.#delayedUntil - this.table.now()) : 0;
   }
 
-  /** Makes its first waiter a holder. */
+  /** Makes a waiter a holder. */
   admit(claim: Claim): void {
-    this.waiters.shift();
-    if (claim.permits) claim.spans.set(this, this.#lowestSlots(claim.weight));
+    if (claim.permits) claim.spans.set(this, this.#lowestSlots(claim));
+    this.waiters.splice(this.waiters.indexOf(claim), 1);
     this.holders.push(claim);
   }
 
@@ -244,11 +325,15 @@ class Lock {
     for (const { hold } of this.holders) hold.setAwaited(this.waiters.length > 0);
   }
 
+  candidates(): Claim[] {
+    return this.pool?.inventory ? this.waiters : this.waiters.slice(0, 1);
+  }
+
   admits(claim: Claim): boolean {
-    if (this.waiters[0] !== claim) return false;
+    if (!this.candidates().includes(claim)) return false;
     const all = [...this.holders, claim];
     if (this.#delays > 0 || (all.length > 1 && !all.every(({ hold }) => hold.request.shared))) return false;
-    if (this.pool && claim.hold.request.shared) return claim.weight <= this.pool.free(claim.permits ?? 0).length;
+    if (this.pool) return this.pool.admits(claim);
     return all.reduce((sum, { weight }) => sum + weight, 0) <= (claim.permits ?? Infinity);
   }
 
@@ -256,8 +341,9 @@ class Lock {
     return this.holders.flatMap((holder) => holder.spans.get(this) ?? []);
   }
 
-  #lowestSlots(weight: number): Span[] {
-    if (this.pool) return this.pool.free().slice(0, weight).map((slot) => [slot, slot + 1]);
+  #lowestSlots(claim: Claim): Span[] {
+    const { weight } = claim;
+    if (this.pool) return this.pool.unclaimed(claim).slice(0, weight).map((slot) => [slot, slot + 1]);
     const taken = this.taken().sort(([a], [b]) => a - b);
     const spans: Span[] = [];
     let [first, missing] = [0, weight];
@@ -292,8 +378,19 @@ class Table {
   readonly #locks = new Map<string, Lock>();
   readonly now = testClock();
   lastToken = 0n;
+  available = true;
 
   constructor(readonly appendBytes: number) {}
+
+  checkAvailable(): void {
+    if (!this.available) throw outage();
+  }
+
+  beginOutage(): void {
+    this.available = false;
+    for (const lock of this.#locks.values()) for (const { hold } of [...lock.waiters]) hold.fail(outage());
+    this.serve([]); // for the observers
+  }
 
   lock(name: string): Lock {
     if (!this.#locks.has(name)) this.#locks.set(name, new Lock(this, name));
@@ -306,12 +403,12 @@ class Table {
     return file;
   }
 
-  /** Grants what a change of these locks allows. A group must be the first in all of its queues. */
+  /** Grants what a change of these locks allows. All locks of a group must admit it. */
   serve(changed: readonly Lock[]): void {
     const locks = [...changed];
     for (const lock of locks) {
-      const [first] = lock.waiters;
-      if (first?.locks.every((each) => each.admits(first))) {
+      const first = lock.candidates().find((claim) => claim.locks.every((each) => each.admits(claim)));
+      if (first && this.available) {
         first.grant();
         locks.push(...first.locks);
       }
@@ -325,6 +422,7 @@ class FakeQueries implements Queries {
   constructor(private readonly table: Table) {}
 
   lookup(name: string): Promise<LockState> {
+    if (!this.table.available) return Promise.reject(outage());
     const lock = this.table.lock(name);
     const now = this.table.now();
     const holders = lock.holders.map((claim) => claim.asHolderOf(lock, now));
@@ -333,18 +431,24 @@ class FakeQueries implements Queries {
   }
 
   check(name: string, token: bigint): Promise<boolean> {
+    if (!this.table.available) return Promise.reject(outage());
     return Promise.resolve(this.table.lock(name).current().some((holder) => holder.token === token));
   }
 
   files(prefix: string): StoredFile[] {
+    this.table.checkAvailable();
     const all = [...this.table.files].map(([name, { lock, content }]) => ({ name, lock, length: content.length }));
     return all.filter(({ name }) => name.startsWith(prefix)).sort((a, b) => Buffer.from(a.name).compare(Buffer.from(b.name)));
   }
 
   /** It yields pieces, so that a test notices code that expects only one. */
   *read(file: string, offset: number): Generator<Uint8Array> {
+    this.table.checkAvailable();
     const { content } = this.table.file(file);
-    for (let start = offset; start < content.length; start += PIECE) yield Buffer.from(content.subarray(start, start + PIECE));
+    for (let start = offset; start < content.length; start += PIECE) {
+      this.table.checkAvailable();
+      yield Buffer.from(content.subarray(start, start + PIECE));
+    }
   }
 }
 
@@ -382,6 +486,7 @@ class FakeBackend extends Backend {
     try {
       for (let reported: Leader | null | undefined; ; ) {
         signal.throwIfAborted();
+        this.table.checkAvailable();
         const leader = this.table.lock(name).leader();
         if (reported === undefined || !same(leader, reported)) yield (reported = leader);
         else await new Promise<void>((resolve) => (wake = resolve));
@@ -427,6 +532,32 @@ export class Fake {
     this.#table.serve([lock]);
   }
 
+  /**
+   * Fails the waiters, and until `endOutage` all calls that need a server, with UnavailableError. Holders
+   * keep their locks, and can release them. `lose` plays an outage that outlasts a lease.
+   */
+  beginOutage(): void {
+    this.#table.beginOutage();
+  }
+
+  /** Lets the clients work again. */
+  endOutage(): void {
+    this.#table.available = true;
+  }
+
+  /**
+   * Defines a pool of named slots, as in `{ "pixel-a": { os: "android" } }`, or replaces its inventory.
+   * Returns the number of rejected waiters. Throws InvalidArgumentError if a held slot would change.
+   */
+  applyInventory(name: string, slots: Readonly<Record<string, Readonly<Record<string, string>>>>): number {
+    checkName(name);
+    const lock = this.#table.lock(name);
+    const pool = lock.pool ?? new Pool(lock);
+    pool.apply(devicesOf(slots));
+    lock.pool = pool;
+    return lock.reviseQueue();
+  }
+
   /** Defines or resizes a pool. Returns the number of waiters that the change has rejected. */
   setPool(name: string, size: number): number {
     checkName(name);
@@ -435,6 +566,7 @@ export class Fake {
     if (lock.holders.some(({ hold, permits }) => hold.request.shared && !permits)) {
       throw new InvalidArgumentError(`"${name}" has shared holds without slots`, "in_use");
     }
+    check(!lock.pool?.inventory, `the named pool "${name}" has the size of its inventory`);
     if (lock.pool?.size === size) return 0;
     lock.pool ??= new Pool(lock);
     lock.pool.size = size;
@@ -483,6 +615,8 @@ export class Fake {
     checkUpTo("slot", slot, MOST_POOL_SLOTS - 1);
     const lock = this.#table.lock(name);
     if (!lock.pool) throw noPool(name);
+    const vacant = lock.pool.inventory && !lock.pool.numbers().includes(slot);
+    if (vacant) throw new NotFoundError(`the pool "${name}" has no slot ${slot}`, "not_found");
     return lock.pool;
   }
 

@@ -23,10 +23,14 @@ const operator = {
   setPool: (name, size) => post(name, "set", { size }),
   disableSlot: (name, slot) => post(name, "disable", { slot }),
   enableSlot: (name, slot) => post(name, "enable", { slot }),
+  applyInventory: (pool, slots) => {
+    const inventory = Object.entries(slots).map(([name, attributes]) => ({ name, attributes }));
+    return post(pool, "apply", { inventory, prune: true });
+  },
   removePool: async (name) => void (await post(name, "remove", {})),
 };
 
-async function play(world, seed) {
+async function play(world, seed, named) {
   const [client, draw] = [world.client(), drawing(seed)];
   const [a, b] = [`drawn/${seed}/a`, `drawn/${seed}/b`];
   const pick = (items) => items[draw(items.length)];
@@ -48,7 +52,31 @@ async function play(world, seed) {
 
   async function release() {
     const job = pick([...jobs].filter(({ group }) => group));
+    if (job?.group.namedSlots && draw(3) > 0) job.group.markClean();
+    if (job?.group.namedSlots && draw(5) === 0) job.group.markDisabled("\ud800\n");
     if (jobs.delete(job)) await job.group.release();
+  }
+
+  function select() {
+    if (waiting().length === 8) return;
+    const options = { select: pick(["os=x", "os!=x", "name=p", "name!=q,constructor="]), weight: pick([1, 1, 2]) };
+    const job = { names: [a], outcome: "waiting" };
+    jobs.add(job);
+    client.acquire(a, options).then(
+      (lock) => Object.assign(job, { group: lock, outcome: lock.namedSlots }),
+      (error) => (job.outcome = `${error.name} ${error.reason}`),
+    );
+  }
+
+  async function apply() {
+    const slots = { p: { os: "x" }, q: { os: "x" }, r: {}, s: { os: pick(["x", "y"]) } };
+    delete slots[pick(["p", "r", "none", "none"])];
+    try {
+      return await world.applyInventory(pick([a, a, b]), slots);
+    } catch (error) {
+      if (!(error instanceof DlmError)) throw error;
+      return error.reason;
+    }
   }
 
   async function change() {
@@ -69,7 +97,7 @@ async function play(world, seed) {
   }
 
   while (trace.length < 60) {
-    const result = await pick([take, release, change])();
+    const result = await pick(named ? [take, select, select, release, release, change, apply] : [take, release, change])();
     await eventually(isSettled);
     trace.push([result, ...[...jobs].map(({ outcome }) => outcome)]);
   }
@@ -79,11 +107,13 @@ async function play(world, seed) {
 
 test("the fake agrees with the server", async () => {
   const seen = [];
-  for (let seed = 0; seed < SEEDS; seed++) {
-    const [fake, real] = [await play(new Fake(), seed), await play(operator, seed)];
+  for (let seed = 0; seed < 2 * SEEDS; seed++) {
+    const named = seed >= SEEDS;
+    const [fake, real] = [await play(new Fake(), seed, named), await play(operator, seed, named)];
     for (const [step, want] of real.entries()) assert.deepEqual([seed, step, fake[step]], [seed, step, want]);
     seen.push(...real.flat());
   }
+  assert(seen.flat().some((slot) => slot?.dirty === false), "no program got a clean slot");
   for (const outcome of ["NotFoundError not_found", "InvalidArgumentError other_permits", "in_use", "waiting", "busy", 1]) {
     assert(seen.includes(outcome), `no program had the outcome ${outcome}`);
   }

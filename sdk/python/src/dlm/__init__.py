@@ -17,6 +17,7 @@ from ._errors import (
 )
 from ._observer import Leader
 from ._records import FileInfo, LockInfo, Party
+from ._slots import Slot
 
 __all__ = [
     "AccessDenied",
@@ -35,6 +36,7 @@ __all__ = [
     "NotFound",
     "Party",
     "ServerTooOld",
+    "Slot",
     "TLSError",
     "Unavailable",
     "aio",

@@ -21,8 +21,9 @@ from ._batch import Call, Result, Window, error_of
 from ._cluster import SLOW_LINK, Query, path_of
 from ._errors import Error, too_old_to
 from ._hold import GRACE, TRUST, End, Hold, Lease
-from ._limits import Limit, Limits
+from ._limits import Limit, Limits, implied_drift
 from ._request import quote
+from ._slots import Slot, encode_marks, slot_of
 from ._writer import MOST_JOINED
 
 
@@ -42,6 +43,8 @@ def release_of(lock: str, token: int) -> str:
 
 class Claim:
     most_joined = MOST_JOINED
+    _named_slots: tuple[Slot, ...] = ()
+    _implied_drift = 0.0  # by the answer to its latest hold limit, if any
 
     def __init__(
         self, window: Window, limits: Limits, hold: Hold, on_change: Callable[["Claim", State], None]
@@ -136,6 +139,8 @@ class Claim:
 
     def _on_grant(self, result: Result, call: Call) -> None:
         self.tokens, self._slots = self._tokens_of(result), tuple(result.get("slots", ()))
+        if "named_slots" in result:
+            self._named_slots = tuple(map(slot_of, result["named_slots"]))
         if not self.waiting:
             self.release()
         elif self.request.hold_limit == math.inf:
@@ -161,12 +166,14 @@ class Claim:
             self._limit = min(self._limit, call.sent + TRUST * result.get("limit_ms", 0) / 1000)
             self._first_limit = self._first_limit or Limit(self.window, call.sent)
             self._first_limit.lower_to(result)
+            self._implied_drift = implied_drift(self.request.hold_limit, result)
             self._unanswered.discard(lock)
             if not self._unanswered:
                 self._enter(State.GRANTED)
 
     def deliver(self, lease: Lease) -> None:
         self.waiting = False
+        self.hold.named_slots = self._named_slots
         self.hold.grant(self, self.tokens, self._slots, lease, self._limit)
         if self._first_limit:
             self._limits.set(self.hold, self._first_limit)
@@ -202,6 +209,8 @@ class Claim:
             self.ending = f',"keep":{self.request.at_least}'
         elif how != "finished":
             self.ending = f',"end":"{how}"'
+        if self._named_slots:
+            self.ending += encode_marks(self.hold.clean and how == "finished", self.hold.disabled_for)
         self.release()
 
     def release(self) -> None:
@@ -254,8 +263,12 @@ class Claim:
                 raise result
             lasts = min(lasts, result.get("limit_ms", 0) / 1000)
             limit.lower_to(result)
+            self._implied_drift = implied_drift(hold_limit, result)
         self._limits.set(self.hold, limit)
         return lasts
+
+    def drift(self) -> float:
+        return self._limits.drift(self._implied_drift)
 
     async def delete(self, lock: str, file: str) -> None:
         if "batch_delete" not in self.window.features:

@@ -151,6 +151,7 @@ class Cluster:
         self.latency = 0.0  # of recent calls that needed one copy
         self.answered = -math.inf  # when `call` last got a reply
         self.endings = True  # whether it had that feature when a session was last opened
+        self.warned_of_listing = False  # that a proxy refuses to list holds
         self._cluster_of: dict[Server, str] = {}
 
     async def call(self, path: str, body: Body, deadline: float = math.inf, **how: Any) -> Reply:
@@ -230,6 +231,7 @@ class Query:
     deadline: float = math.inf
     aside: bool = False  # whether it avoids the preferred server
     streams: bool = False  # whether the head of a success is the reply; the caller then owns its exchange
+    refusable: bool = False  # whether a proxy's refusal is final, with the reason "route_refused"
     unrefused: int = field(default=0, init=False)  # how many copies of a failed query may have taken effect
     _task: asyncio.Task[None] | None = field(default=None, init=False)  # once a started query has to hedge
 
@@ -413,6 +415,8 @@ class Query:
 
     def _failed(self, server: Server, exchange: Exchange, error: Error, now: float) -> None:
         first_failure = server not in self.route.failures
+        if self.refusable and _is_refusal(exchange, error):
+            error = Error(str(error), "route_refused")
         self.route.failures[server] = error
         if isinstance(error, InvalidArgument) or not exchange.connection:
             self.unrefused -= 1
@@ -427,6 +431,13 @@ class Query:
         else:
             self._backoff = min(2 * self._backoff, self.hedge)
             self._next_copy = now + self._backoff * jitter(0.5, 1)
+
+
+def _is_refusal(exchange: Exchange, error: Error) -> bool:
+    """Reports whether a proxy has answered by itself, and not because of an outage or overload."""
+    if exchange.error or error.reason != "unavailable":
+        return False
+    return exchange.status < 500 and exchange.status not in (408, 429)
 
 
 def _connection_error(e: OSError) -> Error:

@@ -11,9 +11,17 @@ from dataclasses import dataclass
 
 from . import _background, _clock
 from ._batch import Call, Result, Window
-from ._cluster import Query
+from ._cluster import Cluster, Query
 from ._errors import Error
 from ._hold import TRUST, Hold
+
+_MOST_DRIFT = 1.5  # with the highest drift-ppm that a cluster accepts
+
+
+def implied_drift(hold_limit: float, result: Result) -> float:
+    """Returns the factor by which the server has shortened a hold limit in its answer."""
+    lasts: float = result.get("limit_ms", 0) / 1000
+    return hold_limit / max(lasts, hold_limit / _MOST_DRIFT)
 
 
 @dataclass(slots=True, frozen=True)
@@ -72,6 +80,17 @@ class Limits:
 
     def remove(self, hold: Hold) -> None:
         self._of.pop(hold, None)
+        if self._verifying and not self._of:
+            self._verifying.cancel()
+
+    def stop_if_unneeded(self) -> None:
+        if self._verifying and not any(hold.is_limited() for hold in self._of):
+            self._verifying.cancel()
+
+    def drift(self, implied: float) -> float:
+        """Returns the higher of the reported and the implied factor. Without either, it assumes the worst."""
+        reported = 1 + self._sample.drift_ppm / 1e6 if self._sample else 0.0
+        return max(reported, implied) or _MOST_DRIFT
 
     def on_renewal(self, result: Result, call: Call) -> None:
         """Must precede the extension of the lease."""
@@ -83,6 +102,7 @@ class Limits:
         leader, unverified = self._window.channel.leader, {}
         for hold, limit in self._of.items():
             self._recount(hold, limit)
+            hold.count_unanswered()
             if (limit.in_doubt or limit.leader != leader) and hold.is_limited():
                 unverified[hold] = limit
         if unverified and (self._verifying is None or self._verifying.done()):
@@ -96,7 +116,9 @@ class Limits:
     async def _verify(self, limits: Mapping[Hold, Limit], leader: str, deadline: float) -> None:
         try:
             listed = await _list_holds(self._window, deadline)
-        except Error:
+        except Error as e:
+            if e.reason == "route_refused":
+                _warn_of_refusal(self._window.channel.cluster, e)
             return  # the next renewal asks again
         for hold, limit in limits.items():
             if self._of.get(hold) is not limit:  # it was extended or released meanwhile
@@ -108,6 +130,12 @@ class Limits:
                 limit.lower_to(listed[token])
             limit.leader = leader
             self._recount(hold, limit)
+
+
+def _warn_of_refusal(cluster: Cluster, error: Error) -> None:
+    if not cluster.warned_of_listing:
+        cluster.warned_of_listing = True
+        _background.warn(f"a proxy refuses /v1/sessions/holds, so hold limits cannot be verified: {error}")
 
 
 async def _list_holds(window: Window, deadline: float) -> Mapping[int, Result]:
@@ -123,6 +151,7 @@ async def _list_holds(window: Window, deadline: float) -> Mapping[int, Result]:
             cluster_id=window.channel.cluster_id,
             tokens=lambda: (window.token,),
             deadline=deadline,
+            refusable=True,
         )
         page = (await query.run()).checked().body
         holds |= {hold["token"]: hold for hold in page["holds"]}

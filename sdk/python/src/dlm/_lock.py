@@ -11,6 +11,7 @@ from ._errors import InvalidArgument, LimitExceeded, LockLost, NotAcquired, Serv
 from ._hold import MOST_SLOTS, Hold
 from ._promise import Promise
 from ._request import Request, check_name, seconds
+from ._slots import Slot
 from ._users import Signal, Users
 from ._writer import Write
 
@@ -58,6 +59,39 @@ class Holder:
             raise ServerTooOld(message, "server_too_old")
         hold.slots_read = bool(hold.slots)
         return hold.slots
+
+    @property
+    def named_slots(self) -> tuple[Slot, ...]:
+        """Describes the `slots` as of the grant. It is empty unless they are of a pool with an inventory."""
+        hold = self._granted()
+        if hold.named_slots:
+            hold.slots_read = True
+        return hold.named_slots
+
+    def mark_clean(self) -> None:
+        """Makes the release tell the next holder that the named slots need no cleanup.
+
+        Call it after your own cleanup. Without it, or if the hold is lost, they stay dirty. Raises
+        LockLost unless the lock is held, and InvalidArgument if it has no named slots.
+        """
+        self._markable().clean = True
+
+    def mark_disabled(self, why: str = "") -> None:
+        """Makes the release disable the named slots, before any waiter gets them.
+
+        `why` is cut to 256 bytes. The errors are those of `mark_clean`.
+        """
+        if not isinstance(why, str):
+            raise InvalidArgument(f"why must be a string, not {type(why).__name__}")
+        self._markable().disabled_for = why
+
+    def _markable(self) -> Hold:
+        self._checked()
+        hold = self._granted()
+        if not hold.named_slots:
+            raise InvalidArgument(f"the hold of {self.name!r} has no named slots to mark")
+        hold.slots_read = True
+        return hold
 
     def held(self) -> bool:
         """Reports whether the lock is certainly held right now. It makes no request."""

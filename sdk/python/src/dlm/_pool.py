@@ -20,6 +20,7 @@ from ._errors import Error, LimitExceeded, NotAcquired, Unavailable, too_old_to
 from ._hold import GRACE, Hold
 from ._opener import Opener
 from ._queues import Queues
+from ._request import lock_of_queue
 from ._session import Session
 from ._single import SingleSession
 
@@ -27,7 +28,11 @@ _MOST_EXCLUSIVE_WAITERS = 8  # of one lock, in the server's queue
 _MOST_SHARED_WAITERS = 256
 _MOST_SESSIONS = 64
 _FULL_PAUSE = 5.0  # after a limit or quota has refused a further session
-_NEEDED_TO = {"batch_also": "acquire several locks at once", "pools": "have pools"}  # by feature
+_NEEDED_TO = {  # by feature
+    "batch_also": "acquire several locks at once",
+    "pools": "have pools",
+    "named_slots": "select named slots",
+}
 
 
 class SessionPlacer:
@@ -56,7 +61,7 @@ class SessionPlacer:
         self._backlog.append(hold)
         if hold.give_up < math.inf:
             hold.set_timer(hold.give_up, lambda: self._time_out(hold))
-        self._place(hold.request.names)
+        self._place(hold.request.queues)
 
     def _withdraw(self, hold: Hold) -> None:
         if claim := self._take_claim(hold):
@@ -64,7 +69,7 @@ class SessionPlacer:
         else:
             self._leave_backlog(hold)
             hold.released.settle()
-        self._place(hold.request.names)
+        self._place(hold.request.queues)
         if self._opening and not self._backlog.by_lock and self._route.failures:
             self._opening.cancel()
             self._opening = None
@@ -88,7 +93,7 @@ class SessionPlacer:
                 continue
             tried = hold
             if self._send(hold):
-                pending += hold.request.names
+                pending += hold.request.queues
 
     def _send(self, hold: Hold) -> bool:
         """Takes the first hold of a lock out of the backlog, or reports that it has to stay."""
@@ -120,7 +125,7 @@ class SessionPlacer:
         if hold.behind and hold.is_behind():
             return False
         most = _MOST_SHARED_WAITERS if hold.request.shared else _MOST_EXCLUSIVE_WAITERS
-        return all(len(self._asking.of(name)) < most for name in hold.request.names)
+        return all(len(self._asking.of(name)) < most for name in hold.request.queues)
 
     def update(self, claim: Claim) -> None:
         if claim.state is State.HELD:
@@ -128,9 +133,9 @@ class SessionPlacer:
         while self._crowded_out and self._has_room():
             hold = next(iter(self._crowded_out))
             del self._crowded_out[hold]
-            self._place(hold.request.names)
+            self._place(hold.request.queues)
         if self._backlog.by_lock:
-            self._place(claim.request.names)
+            self._place(claim.request.queues)
 
     def requeue(self, claims: list[Claim]) -> None:
         """Puts the users of claims back at the front of the backlog."""
@@ -144,7 +149,7 @@ class SessionPlacer:
         self._place(moved.by_lock)
         for claim in claims:
             for release in claim.hold.behind:
-                release.then(functools.partial(self._place, claim.request.names))
+                release.then(functools.partial(self._place, claim.request.queues))
 
     async def _open(self) -> None:
         try:
@@ -156,7 +161,7 @@ class SessionPlacer:
             self._route.failures.clear()
             if isinstance(e, LimitExceeded) and self._sessions:
                 self._full, self._full_until = e, _clock.now() + _FULL_PAUSE
-                self._refuse_needing({"pools"}.difference(self._sessions[-1].window.features))
+                self._refuse_needing({"pools", "named_slots"}.difference(self._sessions[-1].window.features))
             else:
                 self._refuse_starved(e)
         self._opening = None
@@ -233,13 +238,13 @@ class SessionPlacer:
         """Reports whether other users of a lock are what keeps its backlog from the server."""
         if any(self._claims[hold].queued for hold in self._asking.of(name)):
             return True
-        return bool(self._full) and any(session.holds(name) for session in self._sessions)
+        return bool(self._full) and any(session.holds(lock_of_queue(name)) for session in self._sessions)
 
     def _stall(self, hold: Hold) -> Route:
         claim = self._claims.get(hold)
         if claim is None and (self._opening or not self._sessions):
             return self._route  # the opening has its own deadline
-        queued = claim.queued if claim else any(map(self._is_taken, hold.request.names))
+        queued = claim.queued if claim else any(map(self._is_taken, hold.request.queues))
         return (claim or self._sessions[-1]).window.channel.stall(queued)
 
     def _fail_stalled(self, latest: float) -> None:

@@ -1,6 +1,7 @@
 """Waiting holds by lock. As on the server, a group is in the queue of each of its locks.
 
 All queues agree on the order of two holds, so some hold is always the first in all of its own.
+Each selector and weight counts as a lock here, so that nobody waits behind a caller for other slots.
 """
 
 from collections.abc import Collection, Iterator
@@ -16,16 +17,17 @@ class Queues:
         return self.by_lock.get(name, ())
 
     def holds(self) -> list[Hold]:
-        return [hold for name, queue in self.by_lock.items() for hold in queue if hold.request.name == name]
+        queues = self.by_lock.items()
+        return [hold for name, queue in queues for hold in queue if hold.request.queues[0] == name]
 
     def first(self, name: str) -> Hold | None:
         return next(iter(self.by_lock.get(name, ())), None)
 
     def is_next(self, hold: Hold) -> bool:
-        return all(self.first(name) is hold for name in hold.request.names)
+        return all(self.first(name) is hold for name in hold.request.queues)
 
     def append(self, hold: Hold) -> None:
-        for name in hold.request.names:
+        for name in hold.request.queues:
             self.by_lock.setdefault(name, {})[hold] = None
 
     def prepend(self, front: "Queues") -> None:
@@ -33,7 +35,7 @@ class Queues:
             self.by_lock[name] = queue | self.by_lock.get(name, {})
 
     def remove(self, hold: Hold) -> None:
-        for name in hold.request.names:
+        for name in hold.request.queues:
             del self.by_lock[name][hold]
             if not self.by_lock[name]:
                 del self.by_lock[name]
@@ -42,7 +44,7 @@ class Queues:
         """Yields a hold's locks, and those that the holds at the front of their queues wait for."""
         holds, seen = [hold], {hold}
         while holds:
-            for name in holds.pop().request.names:
+            for name in holds.pop().request.queues:
                 yield name
                 if (first := self.first(name)) and first not in seen:
                     seen.add(first)

@@ -63,6 +63,10 @@ def distinct_names(names: Iterable[str]) -> list[str]:
     return listed
 
 
+def lock_of_queue(queue: str) -> str:
+    return queue.partition("\0")[0]
+
+
 class Request:
     feature = ""  # that the cluster must have; an older one would refuse the whole batch
 
@@ -77,10 +81,14 @@ class Request:
         also: tuple[str, ...] = (),
     ) -> None:
         self.names, self.also = (name, *also), also
+        self.queues = self.names  # in which it waits inside the process
         for one in self.names:
             check_text(one)
         if also:
             fields["also"], self.feature = also, "batch_also"
+        elif "selector" in fields:
+            self.feature = "named_slots"
+            self.queues = (f"{name}\0{fields['selector']}\0{fields['weight']}",)
         elif "pool" in fields:
             self.feature = "pools"
         if not isinstance(value := fields.get("value", ""), str):

@@ -150,6 +150,9 @@ class SingleSession:
     async def extend(self, hold_limit: float) -> float:
         raise too_old_to("extend a hold limit")
 
+    def drift(self) -> float:
+        return 1.0  # no extension is ever sent
+
     async def delete(self, lock: str, file: str) -> None:
         raise too_old_to("delete a file")
 

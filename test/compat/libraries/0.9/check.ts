@@ -24,6 +24,7 @@ export type Results = [
 
 // A test may pass a lock that it has written by hand.
 export type Mocks = [
+  Accepts<Pick<today.Client, "acquire" | "request">, Pick<released.Client, "acquire" | "request">>,
   Accepts<today.HeldLock, released.HeldLock>,
   Accepts<today.Lock, released.Lock>,
   Accepts<today.LockGroup, released.LockGroup>,

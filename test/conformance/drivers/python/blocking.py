@@ -134,6 +134,12 @@ def do(command):
             return {"held": lock.held()}
         case "slots":
             return {"slots": lock.slots}
+        case "named_slots":
+            return {"named_slots": [vars(slot) for slot in lock.named_slots]}
+        case "mark_clean":
+            lock.mark_clean()
+        case "mark_disabled":
+            lock.mark_disabled(command.get("text", ""))
         case "lost":
             lock.lost.wait()
         case "append":

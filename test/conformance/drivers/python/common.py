@@ -23,6 +23,7 @@ CAPABILITIES: list[str] = [
     "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
     "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
     "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
+    "named-slots", "fake-outages",
 ]
 
 _ERRORS = [
@@ -88,7 +89,7 @@ def new_client(kind, command):
 
 def new_lock(client, command):
     known = ("ttl", "wait", "shared", "permits", "weight", "at_least", "hold_limit", "lock_delay")
-    known += ("release_in_background",)
+    known += ("release_in_background", "select")
     options = {name: command[name] for name in known if name in command} | command.get("options", {})
     if "also" in command:
         return client.lock_all([command["lock"], *command["also"]], **options)
@@ -110,6 +111,13 @@ def do(command):
             fake.lose(command["lock"])
         case "resize":
             fake.set_pool(command["lock"], command.get("number", 0))
+        case "apply":
+            slots = {slot["name"]: slot.get("attributes", {}) for slot in command["inventory"]}
+            fake.apply_inventory(command["lock"], slots)
+        case "begin_outage":
+            fake.begin_outage()
+        case "end_outage":
+            fake.end_outage()
         case "disable":
             fake.disable_slot(command["lock"], command.get("number", 0))
         case "enable":

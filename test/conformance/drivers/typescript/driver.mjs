@@ -15,6 +15,7 @@ const CAPABILITIES = [
   "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
   "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
   "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
+  "named-slots", "fake-outages",
 ];
 
 class Cancelled extends Error {}
@@ -52,6 +53,7 @@ function acquire(client, command) {
   const hold = { controller: new AbortController() };
   objects.set(id, hold);
   const options = { ...optionsOf(command), signal: hold.controller.signal };
+  if ("select" in command) options.select = command.select;
   return new Promise((resolve, reject) => {
     const callback = (lock) => {
       if (!lock) throw new dlm.NotAcquiredError("the callback got null", "not_acquired");
@@ -120,6 +122,12 @@ async function run(command) {
       return { held: hold.lock.held() };
     case "slots":
       return { slots: hold.first.slots };
+    case "named_slots":
+      return { named_slots: hold.lock.namedSlots };
+    case "mark_clean":
+      return hold.lock.markClean();
+    case "mark_disabled":
+      return hold.lock.markDisabled(command.text);
     case "lost":
       return void (await hold.aborted);
     case "append":
@@ -165,6 +173,14 @@ async function run(command) {
       return fake.lose(command.lock);
     case "resize":
       return void fake.setPool(command.lock, command.number ?? 0);
+    case "apply": {
+      const slots = command.inventory.map(({ name, attributes = {} }) => [name, attributes]);
+      return void fake.applyInventory(command.lock, Object.fromEntries(slots));
+    }
+    case "begin_outage":
+      return fake.beginOutage();
+    case "end_outage":
+      return fake.endOutage();
     case "disable":
       return void fake.disableSlot(command.lock, command.number ?? 0);
     case "enable":
