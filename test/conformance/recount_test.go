@@ -137,3 +137,25 @@ func raisedDrift(r *run) {
 	r.must(harness, r.cluster.admin.SetLimits(r.ctx, &dlmv1.Limits{DriftPpm: ppm}))
 	r.concurrently(cases)
 }
+
+// unansweredDrift gives a hold its first limit under the highest drift bound, and drops the answer.
+func unansweredDrift(r *run) {
+	const ppm = 500_000
+	r.ownCluster(clusterSpec{program: r.server, size: 1})
+	r.must(harness, r.cluster.admin.SetLimits(r.ctx, &dlmv1.Limits{DriftPpm: ppm}))
+	a, limit := r.join(r.library).actor("holder", forever), 3*time.Second
+	h := a.acquire(theLock)
+	a.inject(withoutAnswers)
+	extending := h.extend(limit)
+	r.until(progress, func() string {
+		info, err := r.cluster.admin.GetLock(r.ctx, h.grant.Lock)
+		r.must(harness, err)
+		holders := info.GetHolders()
+		return unless(len(holders) == 0 || holders[0].GetHoldDeadline() != 0, "the extension has not arrived")
+	})
+	r.sleep(limit/(1e6+ppm)*1e6 + limit/200)
+	r.require(!h.held(), safeLeases, "%s ignores the drift bound while its extension has no answer", a.name)
+	a.heal()
+	extending.expect("", protocol.Lost)
+	h.send("release").expect(protocol.Lost)
+}

@@ -47,6 +47,8 @@ var knownFaults = []knownFault{
 	{[]string{"expired-and-refused", "expired-and-revoked", "expired-and-in-doubt"}, []string{"0.3", "0.4", "0.5", "0.6", "0.7"}, speaksHTTP},
 	// A hold limit is converted to local time only once.
 	{[]string{"missed-pause", "forgotten-extend"}, []string{"0.3", "0.4", "0.5", "0.6", "0.7", "0.8"}, hasHoldLimits},
+	// The limit of an unanswered extension ignores the drift bound.
+	{[]string{"unanswered-drift"}, []string{"0.6", "0.7", "0.8", "0.9"}, hasExtend},
 	// Kept connections outlive their certificate and their address. Earlier releases keep none.
 	{[]string{"new-certificate", "moved-name"}, []string{"0.3", "0.4", "0.5", "0.6", "0.7", "0.8"}, speaksHTTP},
 	// A waiter keeps the watermark below a dropped write, and a hello shortens nothing that is running.

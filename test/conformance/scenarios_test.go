@@ -145,6 +145,7 @@ var scenarios = []scenario{
 	{name: "lost-notice", play: lostNotice, needs: speaksStream},
 	{name: "repeated-grant", play: repeatedGrant, needs: speaksStream | hasHoldLimits},
 	{name: "unanswered-extend", play: unansweredExtend, needs: hasHoldLimits | hasExtend},
+	{name: "unanswered-drift", play: unansweredDrift, needs: hasHoldLimits | hasExtend},
 	{name: "other-cluster", play: otherCluster, needs: speaksStream},
 	{name: "short-wait", play: shortWait, only: java},
 	{name: "overtaken-grant", play: overtakenGrant},

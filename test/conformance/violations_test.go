@@ -108,6 +108,9 @@ var violations = map[string][]violation{
 		}},
 	},
 	"R6": {
+		{"python", "assumes-no-drift", "unanswered-drift", safeLeases, []edit{
+			{"_limits.py", "or _MOST_DRIFT", "or 1"},
+		}},
 		{"java", "assumes-longer-limit", "unanswered-extend", safeLeases, []edit{
 			{"engine/HoldLimit.java", "Math.min(endBefore, ", "Math.max(endBefore, "},
 		}},
