@@ -19,6 +19,9 @@ func (c *Core) checkChangePool(m *dlmv1.ChangePool) rejection {
 	if f := checkSlotReason(m.Why); f.reason != dlmv1.Reason_REASON_OK {
 		return f
 	}
+	if f := checkSlotLists(m); f.reason != dlmv1.Reason_REASON_OK {
+		return f
+	}
 	namesSlot := m.Kind == dlmv1.ChangePool_KIND_DISABLE || m.Kind == dlmv1.ChangePool_KIND_ENABLE
 	switch {
 	case m.Kind < dlmv1.ChangePool_KIND_SET_SIZE || m.Kind > dlmv1.ChangePool_KIND_APPLY:
@@ -39,7 +42,7 @@ func (c *Core) checkChangePool(m *dlmv1.ChangePool) rejection {
 	case m.HasApplyFields():
 		return invalid("%v takes none of the fields of an inventory", m.Kind)
 	}
-	return checkSlotLists(m)
+	return rejection{}
 }
 
 func checkSlotReason(why string) rejection {

@@ -2,9 +2,11 @@ package inventory
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"iter"
 	"strings"
+	"unicode/utf8"
 )
 
 // The limits of a selector.
@@ -42,6 +44,9 @@ func (s Selector) terms() iter.Seq[term] {
 func (s Selector) Check() error {
 	if len(s) > MaxSelectorBytes {
 		return fmt.Errorf("the selector has %d bytes, at most %d are allowed", len(s), MaxSelectorBytes)
+	}
+	if !utf8.ValidString(string(s)) {
+		return errors.New("the selector is not valid UTF-8")
 	}
 	if n := 1 + strings.Count(string(s), ","); n > MaxTerms {
 		return fmt.Errorf("the selector has %d terms, at most %d are allowed", n, MaxTerms)
