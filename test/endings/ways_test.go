@@ -46,6 +46,11 @@ var ways = []way{
 	}},
 	{name: "Do", hold: guarding((*client.Session).Do), guarded: true},
 	{name: "Lead", hold: guarding((*client.Session).Lead), guarded: true, leads: true},
+	{name: "named slot", like: []client.LockOption{client.Select("name=b")}, hold: func(r *run) {
+		_, err := r.session.Client().ApplyInventory(r.ctx, r.lock, []client.SlotSpec{{Name: "a"}, {Name: "b"}})
+		r.ok("apply the inventory", err)
+		locking(client.Select("name=b"))(r)
+	}},
 }
 
 func locking(extra ...client.LockOption) func(*run) {

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"dlm/client"
+	_ "dlm/test/kit/seeded"
 )
 
 const head = "pool: p\nslots:\n"
