@@ -150,6 +150,9 @@ func (s Slot) check() error {
 
 // CheckName validates the name of a slot. Commands take names and numbers, so it must not be a number.
 func CheckName(name string) error {
+	if err := checkValue(nameKey, name); err != nil {
+		return err
+	}
 	switch {
 	case name == "":
 		return errors.New("a slot needs a name")
@@ -158,7 +161,7 @@ func CheckName(name string) error {
 	case strings.Trim(name, digits) == "":
 		return fmt.Errorf("the name %q is a number; add a letter", name)
 	}
-	return checkValue(nameKey, name)
+	return nil
 }
 
 func checkAttribute(key, value string) error {
