@@ -13,7 +13,8 @@ import type { LockState, StoredFile } from "./state.js";
 type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
 // The overloads for these options have PoolLock as a type parameter, which the compiler ignores when it
 // compares overloads. So a subclass or a mock that knows only HeldLock is still a Client.
-type OfPool = { pool: true } | { select: string };
+type Selecting = { select: string };
+type OfPool = { pool: true } | Selecting;
 type InBackground = { releaseInBackground: true };
 
 const ENDED = new Error("the call has ended"); // an abort without a reason would make one each time
@@ -64,11 +65,12 @@ export class Client {
     return this.#run([name], options, callback, lockOf);
   }
 
-  /** Acquires slots of a pool, which the caller must release. */
-  acquire<L extends PoolLock = PoolLock>(name: string, options: LockOptions & OfPool & InBackground): Promise<L & Disposable>;
-  acquire<L extends PoolLock = PoolLock>(name: string, options: TryOptions & OfPool & InBackground): Promise<(L & Disposable) | null>;
-  acquire<L extends PoolLock = PoolLock>(name: string, options: LockOptions & OfPool): Promise<L>;
-  acquire<L extends PoolLock = PoolLock>(name: string, options: TryOptions & OfPool): Promise<L | null>;
+  // With only `pool`, the result stays a HeldLock, because programs assign other locks to the same variable.
+  /** Acquires named slots, which the caller must release. */
+  acquire<L extends PoolLock = PoolLock>(name: string, options: LockOptions & Selecting & InBackground): Promise<L & Disposable>;
+  acquire<L extends PoolLock = PoolLock>(name: string, options: TryOptions & Selecting & InBackground): Promise<(L & Disposable) | null>;
+  acquire<L extends PoolLock = PoolLock>(name: string, options: LockOptions & Selecting): Promise<L>;
+  acquire<L extends PoolLock = PoolLock>(name: string, options: TryOptions & Selecting): Promise<L | null>;
   /** Acquires a lock whose release does not wait, so that a plain `using` can release it too. */
   acquire(name: string, options: LockOptions & { releaseInBackground: true }): Promise<HeldLock & Disposable>;
   acquire(name: string, options: TryOptions & { releaseInBackground: true }): Promise<(HeldLock & Disposable) | null>;
