@@ -122,6 +122,33 @@ func TestUnreachableIssuerExcusesNoFormerToken(t *testing.T) {
 	}
 }
 
+func TestFormerTokenWhileBothIssuersAreUnreachable(t *testing.T) {
+	newAudience := map[string][]string{"ci": {"new"}}
+	for name, c := range map[string]struct {
+		own       Issuer
+		audiences map[string][]string
+		want      core.KeyState
+	}{
+		"new URL":                  {own: Issuer{Name: "ci", URL: moved}, want: core.KeyForeign},
+		"new audience":             {own: ci, audiences: newAudience, want: core.KeyForeign},
+		"unchanged":                {own: ci, want: core.KeyMissing},
+		"API server":               {own: apiServer(t, "ci"), want: core.KeyMissing},
+		"API server, new audience": {own: apiServer(t, "ci"), audiences: newAudience, want: core.KeyForeign},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			i, table := issuer.New(address), newTable()
+			remembered := fresh(i)
+			openSession(table, expect(t, start(t, table, i, ci), remembered, "").Caller())
+			i.SetDown(true)
+			all := hosts{"issuer.test": i, "moved.test": i, "west.test": i, "ci.test": i}
+			config := Config{Audience: "dlm", IssuerAudiences: c.audiences, Issuers: []Issuer{apiServer(t, "west"), c.own}}
+			if key := expect(t, startWith(t, table, all, config), remembered, "").Key(); key != c.want {
+				t.Errorf("%s: the key state is %d, want %d", name, key, c.want)
+			}
+		})
+	}
+}
+
 func TestFormerAudienceIsUnusedOnceItsSessionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i, table := issuer.New(address), newTable()

@@ -66,12 +66,12 @@ func (t *Token) Key() core.KeyState {
 	return t.state
 }
 
-// foreignToItsIssuer reports whether the issuer under which the token is remembered has keys, but
-// another claim iss or other audiences. The caller holds mu.
+// foreignToItsIssuer reports whether the issuer under which the token is remembered is known to
+// have another claim iss or other audiences. The caller holds mu.
 func (t *Token) foreignToItsIssuer() bool {
 	for _, s := range t.verifier.sources {
-		if set := s.set.Load(); set != nil && s.Name == acl.IssuerOf(t.caller) {
-			return set.issuer != t.issuer || !s.acceptsAny(t.audiences)
+		if s.Name == acl.IssuerOf(t.caller) {
+			return !s.mayHaveIssued(s.set.Load(), t.issuer) || !s.acceptsAny(t.audiences)
 		}
 	}
 	return false
