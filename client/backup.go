@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"time"
 
 	"google.golang.org/grpc"
@@ -20,6 +21,35 @@ import (
 // Backup returns [ErrUnavailable] if no server responds, [ErrDamaged] with the file and offset if
 // stored data is corrupt, or an error from w or ctx. It also fails while another backup is running.
 func (c *Client) Backup(ctx context.Context, w io.Writer, patience time.Duration) error {
+	return c.backup(ctx, &dlmv1.BackupRequest{}, w, patience)
+}
+
+// A BackupReceipt identifies a backup for [Client.ConfirmBackup].
+type BackupReceipt struct{ key uint64 }
+
+// BackupWithReceipt is like [Client.Backup], but the server's metric for the last backup advances only
+// after [Client.ConfirmBackup]. So a backup that the caller fails to store does not silence the alert.
+func (c *Client) BackupWithReceipt(ctx context.Context, w io.Writer, patience time.Duration) (BackupReceipt, error) {
+	key := rand.Uint64() | 1 // never 0
+	if err := c.backup(ctx, &dlmv1.BackupRequest{ConfirmationKey: key}, w, patience); err != nil {
+		return BackupReceipt{}, err
+	}
+	return BackupReceipt{key}, nil
+}
+
+// ConfirmBackup reports that a backup is stored and verified. The receipt may be another Client's.
+// It retries until ctx ends. No error affects the backup itself.
+//
+// It returns [ErrNotFound] if the leader has changed or restarted since it sent the backup. It returns
+// [ErrUnsupported] for a server before 0.10, which counts each backup that it has sent.
+func (c *Client) ConfirmBackup(ctx context.Context, receipt BackupReceipt) error {
+	return c.administer(ctx, "confirm backup", func(cc *grpc.ClientConn) error {
+		_, err := dlmv1grpc.NewBackupsClient(cc).Confirm(ctx, &dlmv1.ConfirmBackupRequest{ConfirmationKey: receipt.key})
+		return statusError(err)
+	})
+}
+
+func (c *Client) backup(ctx context.Context, r *dlmv1.BackupRequest, w io.Writer, patience time.Duration) error {
 	if err := checkDuration("patience", patience); err != nil {
 		return err
 	}
@@ -30,7 +60,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, patience time.Duration
 	var err error
 	for attempt := range max(len(n.listed), backupTries) {
 		var began bool
-		if began, err = backupFrom(ctx, n, attempt, w, patience); err == nil {
+		if began, err = backupFrom(ctx, n, attempt, r, w, patience); err == nil {
 			return nil
 		}
 		if began || !errors.Is(err, ErrUnavailable) || errors.Is(err, errBackupTimeout) || ctx.Err() != nil {
@@ -46,7 +76,7 @@ const backupTries = 3
 var errBackupTimeout = fmt.Errorf("%w: the server did not answer in time", ErrUnavailable)
 
 // backupFrom makes one attempt at a backup, and reports whether it began to write to w.
-func backupFrom(ctx context.Context, n *network, attempt int, w io.Writer, patience time.Duration) (bool, error) {
+func backupFrom(ctx context.Context, n *network, attempt int, r *dlmv1.BackupRequest, w io.Writer, patience time.Duration) (bool, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	first := func() {}
@@ -60,13 +90,13 @@ func backupFrom(ctx context.Context, n *network, attempt int, w io.Writer, patie
 		return false, fmt.Errorf("%w (%w: %w)", context.Cause(ctx), ErrUnavailable, err)
 	}
 	defer cc.Close()
-	began, err := copyBackup(ctx, cc, w, first)
+	began, err := copyBackup(ctx, cc, r, w, first)
 	return began, n.atServer(cc, err)
 }
 
 // copyBackup streams a backup to w. It calls first as soon as data arrives.
-func copyBackup(ctx context.Context, cc *grpc.ClientConn, w io.Writer, first func()) (began bool, err error) {
-	stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, &dlmv1.BackupRequest{})
+func copyBackup(ctx context.Context, cc *grpc.ClientConn, r *dlmv1.BackupRequest, w io.Writer, first func()) (began bool, err error) {
+	stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, r)
 	for err == nil {
 		var p *dlmv1.BackupPart
 		if p, err = stream.Recv(); err != nil {

@@ -25,6 +25,10 @@ const backupMessage = 512 << 10
 // Backup takes a consistent backup at one log index and passes its bytes to write, in order. write
 // may block without delaying other requests. The error is a gRPC status or an error from write.
 func (s *Server) Backup(ctx context.Context, write func([]byte) error) error {
+	return s.sendBackup(ctx, 0, write)
+}
+
+func (s *Server) sendBackup(ctx context.Context, confirmationKey uint64, write func([]byte) error) error {
 	id := s.lastConn.Add(1)
 	parts := make(chan replica.BackupPart, 4)
 	began := time.Now()
@@ -65,7 +69,7 @@ func (s *Server) Backup(ctx context.Context, write func([]byte) error) error {
 				return err
 			}
 			if p.Done {
-				s.metrics.RecordBackup()
+				s.onBackupSent(confirmationKey)
 				s.opts.Logger.Info("backup completed", "index", header.Index, "files", header.Files, "bytes", total,
 					"took", inWords(time.Since(began)))
 				return nil
@@ -81,7 +85,7 @@ type adminService struct {
 }
 
 // Backup implements the rpc. A client that takes nothing for backupPatience is given up.
-func (s adminService) Backup(_ *dlmv1.BackupRequest, stream grpc.ServerStreamingServer[dlmv1.BackupPart]) error {
+func (s adminService) Backup(r *dlmv1.BackupRequest, stream grpc.ServerStreamingServer[dlmv1.BackupPart]) error {
 	if err := s.mayOperate(stream.Context(), "take a backup"); err != nil {
 		return err
 	}
@@ -93,7 +97,7 @@ func (s adminService) Backup(_ *dlmv1.BackupRequest, stream grpc.ServerStreaming
 	patience := time.AfterFunc(backupPatience, func() { cancel(slow) })
 	defer patience.Stop()
 	s.running.Go(func() {
-		done <- s.Server.Backup(ctx, func(b []byte) error {
+		done <- s.sendBackup(ctx, r.GetConfirmationKey(), func(b []byte) error {
 			for len(b) > 0 {
 				part := b[:min(len(b), backupMessage)]
 				b = b[len(part):]

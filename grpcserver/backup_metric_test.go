@@ -6,6 +6,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/api/dlm/v1/dlmv1grpc"
 )
 
 func TestOnlyAWholeBackupIsRecorded(t *testing.T) {
@@ -42,5 +48,44 @@ func TestOnlyAWholeBackupIsRecorded(t *testing.T) {
 			t.Fatalf("got %v, want the writer's error", err)
 		}
 		require("after a backup without its last part", sent)
+	})
+}
+
+func TestBackupWithAKeyCountsOnceConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, Options{Dir: t.TempDir()})
+		defer s.stop()
+		c, cc := s.connect()
+		defer cc.Close()
+		must(t, c, open("a", time.Minute))
+		last := func() int64 { return int64(gathered(t, s.Server)["dlm_last_backup_timestamp_seconds"]) }
+		confirm := func(key uint64, want codes.Code) {
+			t.Helper()
+			time.Sleep(5 * time.Second)
+			wantTime := last()
+			_, err := dlmv1grpc.NewBackupsClient(cc).Confirm(t.Context(), &dlmv1.ConfirmBackupRequest{ConfirmationKey: key})
+			if want == codes.OK {
+				wantTime = time.Now().Unix()
+			}
+			if status.Code(err) != want || last() != wantTime {
+				t.Errorf("key %d: got %v and the time %d, want %v and %d", key, err, last(), want, wantTime)
+			}
+		}
+		confirm(0, codes.NotFound)
+		for key := uint64(1); key <= 17; key++ {
+			stream, err := dlmv1grpc.NewAdminClient(cc).Backup(t.Context(), &dlmv1.BackupRequest{ConfirmationKey: key})
+			for err == nil {
+				_, err = stream.Recv()
+			}
+			if err != io.EOF || last() != 0 {
+				t.Fatalf("an unconfirmed backup ended with %v, and set the time to %d", err, last())
+			}
+		}
+		_ = s.sendBackup(t.Context(), 18, func([]byte) error { return io.ErrClosedPipe })
+		confirm(18, codes.NotFound)
+		confirm(1, codes.NotFound)
+		confirm(17, codes.OK)
+		confirm(2, codes.OK)
+		confirm(2, codes.OK)
 	})
 }

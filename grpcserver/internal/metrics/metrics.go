@@ -61,7 +61,7 @@ func (s *Server) CountDiskTransfer(reason string) { s.totals.diskMoves.WithLabel
 // ObserveSync records a write to the log.
 func (s *Server) ObserveSync(took time.Duration) { s.totals.syncs.Observe(took.Seconds()) }
 
-// RecordBackup records that the last byte of a backup has just been sent.
+// RecordBackup records that a backup has just succeeded.
 func (s *Server) RecordBackup() { s.totals.lastBackup.WithLabelValues().SetToCurrentTime() }
 
 // SetRecovery records how long the server took to begin serving.

@@ -66,7 +66,7 @@ func newTotals(version string, stats func() (replica.Stats, bool)) *totals {
 	}
 	m.lastBackup = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "dlm_last_backup_timestamp_seconds",
-		Help: "Unix time at which this server last sent a whole backup. Absent if it has sent none since it started.",
+		Help: "Unix time of this server's last successful backup. Absent if there was none since it started.",
 	}, nil)
 	m.addGauges()
 	return m

@@ -409,6 +409,118 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Backups_Confirm_FullMethodName = "/dlm.v1.Backups/Confirm"
+)
+
+// BackupsClient is the client API for Backups service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Backups takes clients' reports about backups. It is no part of Admin, because another method would
+// break the programs that implement that service's generated interfaces.
+type BackupsClient interface {
+	// Confirm reports that a backup is stored and verified. It can be repeated. It fails with NOT_FOUND
+	// unless the backup is among the last 16 with a key that this member has sent since it started.
+	Confirm(ctx context.Context, in *v1.ConfirmBackupRequest, opts ...grpc.CallOption) (*v1.ConfirmBackupAnswer, error)
+}
+
+type backupsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewBackupsClient(cc grpc.ClientConnInterface) BackupsClient {
+	return &backupsClient{cc}
+}
+
+func (c *backupsClient) Confirm(ctx context.Context, in *v1.ConfirmBackupRequest, opts ...grpc.CallOption) (*v1.ConfirmBackupAnswer, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(v1.ConfirmBackupAnswer)
+	err := c.cc.Invoke(ctx, Backups_Confirm_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// BackupsServer is the server API for Backups service.
+// All implementations must embed UnimplementedBackupsServer
+// for forward compatibility.
+//
+// Backups takes clients' reports about backups. It is no part of Admin, because another method would
+// break the programs that implement that service's generated interfaces.
+type BackupsServer interface {
+	// Confirm reports that a backup is stored and verified. It can be repeated. It fails with NOT_FOUND
+	// unless the backup is among the last 16 with a key that this member has sent since it started.
+	Confirm(context.Context, *v1.ConfirmBackupRequest) (*v1.ConfirmBackupAnswer, error)
+	mustEmbedUnimplementedBackupsServer()
+}
+
+// UnimplementedBackupsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedBackupsServer struct{}
+
+func (UnimplementedBackupsServer) Confirm(context.Context, *v1.ConfirmBackupRequest) (*v1.ConfirmBackupAnswer, error) {
+	return nil, status.Error(codes.Unimplemented, "method Confirm not implemented")
+}
+func (UnimplementedBackupsServer) mustEmbedUnimplementedBackupsServer() {}
+func (UnimplementedBackupsServer) testEmbeddedByValue()                 {}
+
+// UnsafeBackupsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to BackupsServer will
+// result in compilation errors.
+type UnsafeBackupsServer interface {
+	mustEmbedUnimplementedBackupsServer()
+}
+
+func RegisterBackupsServer(s grpc.ServiceRegistrar, srv BackupsServer) {
+	// If the following call panics, it indicates UnimplementedBackupsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Backups_ServiceDesc, srv)
+}
+
+func _Backups_Confirm_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(v1.ConfirmBackupRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BackupsServer).Confirm(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Backups_Confirm_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BackupsServer).Confirm(ctx, req.(*v1.ConfirmBackupRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Backups_ServiceDesc is the grpc.ServiceDesc for Backups service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Backups_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "dlm.v1.Backups",
+	HandlerType: (*BackupsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Confirm",
+			Handler:    _Backups_Confirm_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "dlm/v1/service.proto",
+}
+
+const (
 	Group_ChangeMembers_FullMethodName = "/dlm.v1.Group/ChangeMembers"
 	Group_Found_FullMethodName         = "/dlm.v1.Group/Found"
 )

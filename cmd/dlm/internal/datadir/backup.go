@@ -78,8 +78,9 @@ with 'dlm restore --check'. Of a backup in a newer format, dlm verifies only the
 
 With --keep N, FILE is an existing directory, and dlm names the backup dlm-NUMBER-TIME-CLUSTER.backup.
 After verifying it, dlm removes all but the newest N backups of this cluster that it has named. So the
-directory needs space for N+1. --list prints the backups of all clusters in such a directory, oldest
-first, without verifying them. Its JSON is an array.
+directory needs space for N+1. If it is full and has more than N, dlm verifies the newest N, removes
+the older ones, and tries once more. --list prints the backups of all clusters in such a directory,
+oldest first, without verifying them. Its JSON is an array.
 
 If the leader changes meanwhile, a backup to FILE starts over, up to five times. A backup on standard
 output cannot, so dlm says that the leader has changed and exits with 72.
@@ -110,11 +111,13 @@ backup and exits with 74.`,
 			}
 			ctx, stop := exit.UntilSignal()
 			defer stop()
+			backups.stopped = ctx.Done()
+			remote := &serverBackup{g: g, toFile: args[0] != "-"}
 			write := func(w io.Writer) error {
 				if data != "" {
 					return backupDir(ctx, data, w)
 				}
-				return backupOnce(ctx, g, w)
+				return remote.takeOnce(ctx, w)
 			}
 			if args[0] == "-" {
 				return write(os.Stdout)
@@ -125,6 +128,9 @@ backup and exits with 74.`,
 				v, err = retryInterrupted(func() (BackupView, error) { return backups.add(keep, write) })
 			} else {
 				v, err = BackupToFile(args[0], force, write)
+			}
+			if stored := err == nil || errors.Is(err, errCannotPrune); stored && data == "" {
+				remote.confirm()
 			}
 			if err != nil {
 				if cause := context.Cause(ctx); cause != nil {
@@ -160,28 +166,6 @@ func printSeries(s series, out *output.Format) error {
 			output.Line(w, human.Printable(v.Backup))
 		}
 	})
-}
-
-// streamBackup streams a backup from a server to w. --connect-timeout bounds the wait for the
-// first bytes.
-func streamBackup(ctx context.Context, g *cli.Globals, w *headWriter) error {
-	c, err := g.Dial()
-	if err != nil {
-		return err
-	}
-	defer func() { _ = c.Close() }()
-	err = c.Backup(ctx, w, g.Connect)
-	if err == nil || len(w.head) > 0 || exit.CodeOf(err) != exit.Failed {
-		return err
-	}
-	// The server may be unable to check the permission for now, and that refusal has no type. As an
-	// ordinary call, the same check waits for the server, and fails as in any other command.
-	bounded, cancel := g.WithTimeout(ctx)
-	defer cancel()
-	if _, err := c.TestRight(bounded, "", "operate", ""); err != nil {
-		return err
-	}
-	return c.Backup(ctx, w, g.Connect)
 }
 
 func backupDir(ctx context.Context, dir string, w io.Writer) error {

@@ -7,7 +7,6 @@ import (
 	"io"
 
 	"dlm/client"
-	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/stdio"
@@ -17,16 +16,16 @@ import (
 // backupAttempts lets a backup to a file outlast a rolling restart of five voters.
 const backupAttempts = 6
 
-// backupOnce calls streamBackup, and diagnoses an interruption. A leader that steps down just closes its
+// takeOnce calls stream, and diagnoses an interruption. A leader that steps down just closes its
 // connections, so only the next leader's term reveals the change.
-func backupOnce(ctx context.Context, g *cli.Globals, w io.Writer) error {
+func (b *serverBackup) takeOnce(ctx context.Context, w io.Writer) error {
 	out := &headWriter{w: w}
-	err := streamBackup(ctx, g, out)
+	err := b.stream(ctx, out)
 	header, headerErr := grpcserver.ParseBackupHeader(out.head)
 	if !errors.Is(err, client.ErrUnavailable) || headerErr != nil || ctx.Err() != nil {
 		return err
 	}
-	return g.Call(func(ctx context.Context, c *client.Client) error {
+	return b.g.Call(func(ctx context.Context, c *client.Client) error {
 		status, err := c.Status(ctx)
 		if err != nil && !exit.IsDenied(err) {
 			return fmt.Errorf("the backup was interrupted: %w", err)

@@ -25,9 +25,10 @@ import (
 //
 // The number orders them. The time is only for people, because a clock can go back.
 type series struct {
-	dir  string
-	now  func() time.Time
-	warn func(error)
+	dir     string
+	now     func() time.Time
+	warn    func(error)
+	stopped <-chan struct{} // closed at a termination signal
 }
 
 var seriesName = regexp.MustCompile(`^dlm-(\d{6,18})-\d{8}T\d{6}Z-([0-9a-f]{8})\.backup$`)
@@ -113,24 +114,23 @@ func (s series) describeAll(files []seriesFile) []BackupView {
 	return views
 }
 
-// add writes and verifies a backup, and only then removes those of its cluster that exceed keep.
+// errCannotPrune is the only error of add after which the new backup exists.
+var errCannotPrune = errors.New("cannot remove older backups")
+
+// add writes and verifies a backup, and then removes those of its cluster that exceed keep.
 func (s series) add(keep uint64, write func(io.Writer) error) (BackupView, error) {
 	if _, err := s.files(); err != nil { // before the server does any work
 		return BackupView{}, err
 	}
-	file, v, err := s.create(write)
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return v, fmt.Errorf("%w\nNo backup was removed, because the new one must be verified first. "+
-			"Enlarge the volume, or delete files from it", err)
-	}
+	file, v, err := s.createFreeingSpace(keep, write)
 	if err != nil {
 		return v, err
 	}
 	v.Backup = file.path
-	v.Removed, err = s.prune(file, v, keep)
+	removed, err := s.prune(file, v, keep)
+	v.Removed = append(v.Removed, removed...)
 	if err != nil {
-		return v, fmt.Errorf("wrote and verified %s, but cannot remove older backups: %w",
-			human.Printable(v.Backup), err)
+		return v, fmt.Errorf("wrote and verified %s, but %w: %w", human.Printable(v.Backup), errCannotPrune, err)
 	}
 	return v, nil
 }
@@ -186,10 +186,18 @@ func (s series) prune(added seriesFile, v BackupView, keep uint64) (removed []st
 	superseded := slices.DeleteFunc(s.describeAll(earlier), func(old BackupView) bool {
 		return old.ClusterID != v.ClusterID || old.Index > v.Index
 	})
-	for ; uint64(len(superseded)) >= keep; superseded = superseded[1:] {
-		path := superseded[0].Backup
-		if e := os.Remove(path); e == nil {
-			removed = append(removed, path)
+	return removeBackups(allButLast(superseded, keep-1))
+}
+
+func allButLast(backups []BackupView, n uint64) []BackupView {
+	count := uint64(len(backups))
+	return backups[:count-min(count, n)]
+}
+
+func removeBackups(backups []BackupView) (removed []string, err error) {
+	for _, v := range backups {
+		if e := os.Remove(v.Backup); e == nil {
+			removed = append(removed, v.Backup)
 		} else if !errors.Is(e, fs.ErrNotExist) {
 			err = errors.Join(err, e)
 		}

@@ -115,7 +115,7 @@ func TestSeriesRemovesNothingAfterAFailure(t *testing.T) {
 		"failed verification": sendBytes(whole[:len(whole)-1], nil),
 		"within its header":   sendBytes(whole[:10], nil),
 		"no server":           sendBytes(nil, errors.New("no server")),
-		"Enlarge the volume":  sendBytes(whole[:150], syscall.ENOSPC),
+		"read-only":           sendBytes(whole[:150], syscall.EROFS),
 	} {
 		if _, err := s.add(1, write); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
