@@ -263,7 +263,7 @@ chaos: ## test: inject faults into three real servers, and check current and rel
 	@GO='$(GO)' scripts/chaos '$(or $(DURATION),10m)' $(if $(filter command line,$(origin SEED)),'$(SEED)')
 
 .PHONY: deploytest
-deploytest: build ## test: test the image, the Compose file, the alerts and the dashboard (needs root, buildah, Compose and Prometheus)
+deploytest: build ## test: test the image, the Compose file, the alerts and the dashboard (needs root, buildah, Compose, helm and Prometheus)
 	$(GO) test ./test/container ./test/monitoring -count 1 -vet=off -args -deploy
 
 .PHONY: vmtest

@@ -1,7 +1,10 @@
 package kube
 
 import (
+	"encoding/json"
+	"maps"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -23,14 +26,47 @@ func TestBackupClaim(t *testing.T) {
 			t.Errorf("the claim could be deleted: %v", a)
 		}
 		isClaim := func(v volume) bool { return v.Claim["claimName"] == claim }
-		job := decode[object](t, objects[backupJob].Spec.Template)
+		online := render(t, withBackups+",backup.existingClaim="+existing)
+		job := decode[object](t, online[backupJob].Spec.Template)
 		for _, volumes := range [][]volume{job.Spec.Volumes, objects["Pod/dlm-0-offline"].Spec.Volumes} {
 			if !slices.ContainsFunc(volumes, isClaim) {
 				t.Errorf("the volumes %v lack %s", volumes, claim)
 			}
 		}
-		if !objects[backupJob].Spec.Suspend {
+		if online[backupJob].Spec.Suspend != nil {
+			t.Error("an upgrade would conflict with the operator's pause")
+		}
+		if _, ok := objects[backupJob]; ok {
 			t.Error("backups run while the servers are offline")
+		}
+	}
+}
+
+func TestBackupPlacement(t *testing.T) {
+	needHelm(t)
+	const (
+		inherited = `"nodeSelector":{"a":"b"},"priorityClassName":"high","tolerations":[{"key":"a"}]`
+		own       = `"affinity":{"podAffinity":{}},"nodeSelector":{"c":"d"},"priorityClassName":"low",` +
+			`"tolerations":[{"key":"c"}],"topologySpreadConstraints":[{"maxSkew":2}]`
+		servers = `"affinity":{"nodeAffinity":{}},` + inherited + `,"topologySpreadConstraints":[{"maxSkew":1}]`
+	)
+	placement := func(o object) string {
+		spec := decode[struct{ Spec map[string]any }](t, o.Spec.Template).Spec
+		maps.DeleteFunc(spec, func(key string, value any) bool { return value == nil || !strings.Contains(own, key) })
+		text, _ := json.Marshal(spec)
+		return string(text)
+	}
+	for values, want := range map[string]string{
+		"":  inherited,
+		own: own,
+		`"nodeSelector":{},"priorityClassName":"","tolerations":[]`: "",
+	} {
+		objects := render(t, withBackups, `--set-json={`+servers+`,"backup":{`+values+`}}`)
+		if got := placement(objects[backupJob]); got != "{"+want+"}" {
+			t.Errorf("with {%s}, the backup has %s, want {%s}", values, got, want)
+		}
+		if got := placement(objects["StatefulSet/dlm"]); got != "{"+servers+"}" {
+			t.Errorf("with {%s}, the servers have %s", values, got)
 		}
 	}
 }

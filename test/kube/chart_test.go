@@ -72,7 +72,7 @@ type object struct {
 		}
 
 		Volumes     []volume
-		Suspend     bool
+		Suspend     *bool
 		JobTemplate *object `yaml:"jobTemplate"`
 	}
 }
@@ -205,11 +205,12 @@ func TestMistakesAreRefused(t *testing.T) {
 func TestMonitoring(t *testing.T) {
 	needHelm(t)
 	objects := render(t, monitoring)
-	selector := regexp.MustCompile(`\b(dlm_\w+|up)\b(\{[^}]*\})?`)
+	selector := regexp.MustCompile(`\b(dlm_\w+|process_\w+|up)\b(\{[^}]*\})?`)
 	groups := objects["PrometheusRule/dlm"].Spec.Groups
 	if len(groups) == 0 {
 		t.Error("there are no rules")
 	}
+	groups = append(groups, render(t, monitoring+","+withBackups)["PrometheusRule/dlm"].Spec.Groups...)
 	for _, group := range groups {
 		for _, rule := range group.Rules {
 			selectors := selector.FindAllStringSubmatch(rule.Expr, -1)

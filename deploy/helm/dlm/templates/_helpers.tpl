@@ -111,8 +111,10 @@ serviceAccountName: {{ quote $account }}
 automountServiceAccountToken: {{ $bootstraps }}
 enableServiceLinks: false
 securityContext: {{- toYaml $context | nindent 2 }}
+{{- $own := eq (index . 1) "backup" | ternary $.Values.backup dict }}
 {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
-{{ $key }}: {{ get $.Values $key | default nil | toJson }}
+{{- $source := index $own $key | kindIs "invalid" | ternary $.Values $own }}
+{{ $key }}: {{ get $source $key | default nil | toJson }}
 {{- end }}
 {{- end -}}
 
@@ -165,6 +167,10 @@ securityContext:
 metadata: {{- include "dlm.podMetadata" (list $ (index . 1)) | nindent 2 }}
 spec:
   {{- include "dlm.pod" (list $ (index . 1)) | nindent 2 }}
+  {{- if $backsUp }}
+  affinity: {{ $.Values.backup.affinity | default nil | toJson }}
+  topologySpreadConstraints: {{ $.Values.backup.topologySpreadConstraints | default nil | toJson }}
+  {{- end }}
   restartPolicy: {{ index . 2 }}
   containers:
     - name: dlm

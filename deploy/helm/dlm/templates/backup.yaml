@@ -4,6 +4,8 @@
 {{- $claim := include "dlm.backupClaim" . }}
 {{- $size := $backup.size | default "8Gi" }}
 {{- $args := list "backup" "/backups" (print "--keep=" ($backup.keep | default 24 | int)) "--connect-timeout=1m" }}
+{{- /* The field suspend belongs to the operator. If the chart set it, Helm 3 would end a pause, and Helm 4 would fail. */}}
+{{- if not .Values.offline }}
 ---
 apiVersion: batch/v1
 kind: CronJob
@@ -14,7 +16,6 @@ metadata:
 spec:
   schedule: {{ $backup.schedule | default "17 * * * *" | quote }}
   timeZone: {{ $backup.timeZone | default "Etc/UTC" | quote }}
-  suspend: {{ not (empty .Values.offline) }}
   concurrencyPolicy: Forbid
   jobTemplate:
     metadata:
@@ -24,6 +25,7 @@ spec:
       # A pod that cannot start would otherwise block all later backups.
       activeDeadlineSeconds: {{ $backup.timeoutSeconds | default 10800 | int }}
       template: {{- include "dlm.jobPod" (list . "backup" "Never" $args) | nindent 8 }}
+{{- end }}
 
 {{- if $backup.existingClaim }}
 {{- if $backup.storageClass }}
