@@ -17,7 +17,7 @@ TIME       ?= 10s
 SEED       ?= 1
 PREFIX     ?= /usr/local
 DESTDIR    ?=
-VERSION    := $(shell git describe --exclude '*' --always --dirty 2>/dev/null || echo unknown)
+VERSION    := $(shell git describe --exclude '*' --always --abbrev=8 --dirty 2>/dev/null || echo unknown)
 TOOLS      := bin/tools
 
 # All targets compile with the settings of scripts/goenv, so they share their compiled packages.
@@ -28,6 +28,7 @@ export CGO_ENABLED ?= $(if $(filter -race,$(GOFLAGS)),1,0)
 # The binaries must run on any Linux of the architecture: static, without paths of the machine that built them.
 # VERSION names the commit, and the programs append it to the number in cmd/internal/origin/VERSION.
 # It comes from `git describe` alone, so that a checkout of another user builds too.
+# Its length is set, because git would choose one by the size of the clone.
 BUILDFLAGS := -trimpath -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
 
 # A soak is resumed by the same code only, which is known by the hash of the program: nothing but the code may be in it. The
@@ -105,10 +106,10 @@ package: $(LINUX) $(MACOS) bin/share $(TOOLS)/nfpm ## use: build Linux packages 
 	@scripts/package $(TOOLS)/nfpm $(LINUX) $(MACOS)
 
 .PHONY: artifacts artifacttest
-artifacts: ## use: build the packages, the chart and the libraries for publication, in bin/artifacts (needs helm, Python, Node and Maven): ARCHS='amd64 arm64' MAC_ARCHS='amd64 arm64'
+artifacts: $(TOOLS)/cyclonedx-gomod ## use: build the packages, the chart, the libraries and SBOMs for publication, in bin/artifacts (needs helm, Python, Node and Maven): ARCHS='amd64 arm64' MAC_ARCHS='amd64 arm64'
 	@rm -rf bin/artifacts
 	@$(MAKE) --no-print-directory package
-	@scripts/artifacts
+	@scripts/artifacts $(LINUX) $(MACOS)
 
 artifacttest: artifacts ## test: build bin/artifacts, inspect and install them, and lint the GitHub workflow (also needs actionlint, bsdtar, dpkg and rpm)
 	@$(MAKE) -s imageroot
@@ -443,6 +444,8 @@ $(TOOLS)/staticcheck: tools/go.mod
 	$(GO) -C tools build -buildvcs=false -o ../$@ honnef.co/go/tools/cmd/staticcheck
 $(TOOLS)/nfpm: tools/nfpm/go.mod # a module of its own: it needs more than all other tools but buf
 	$(GO) -C tools/nfpm build -buildvcs=false -o ../../$@ github.com/goreleaser/nfpm/v2/cmd/nfpm
+$(TOOLS)/cyclonedx-gomod: tools/sbom/go.mod
+	$(GO) -C tools/sbom build -buildvcs=false -o ../../$@ github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
 $(TOOLS)/testsum: tools/go.mod tools/testsum/main.go
 	$(GO) -C tools build -buildvcs=false -o ../$@ ./testsum
 $(TOOLS)/crosscheck: tools/go.mod tools/crosscheck/main.go

@@ -29,3 +29,17 @@ jobs:
         env:
           GOFLAGS: -count=1 # the restored cache also holds test results
           TEST_TIMEOUT: 20m # a test that hangs shows its goroutines before the job ends
+
+  # A job of its own, so that a new advisory does not hide the results of the tests.
+  vulnerabilities:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          check-latest: true # the runner's own copy may lack the standard library's fixes
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...

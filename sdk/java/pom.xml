@@ -5,6 +5,7 @@
   <artifactId>dlm-parent</artifactId>
   <version>0.9.0</version>
   <packaging>pom</packaging>
+  <name>dlm for Java</name>
   <description>Java libraries for dlm, a distributed lock manager</description>
 
   <modules>

@@ -23,6 +23,7 @@ type artifacts struct {
 	version  string
 	release  string // what a .deb or an .rpm appends to the version
 	commit   string
+	group    string // in Maven
 }
 
 // bundle is a package or a tarball with programs.
@@ -37,9 +38,10 @@ func TestArtifacts(t *testing.T) {
 		dir:      ask("realpath -e bin/artifacts"),
 		unpacked: t.TempDir(),
 		version:  version(t),
+		group:    mavenGroup(t, "../.."),
 		release:  ask("TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=%cd.%h"),
 		// If the build has changed a clean checkout, this differs from what the programs report.
-		commit: ask("git describe --exclude '*' --always --dirty"),
+		commit: ask("git describe --exclude '*' --always --abbrev=8 --dirty"),
 	}
 	if !t.Run("files and checksums", a.checkFiles) {
 		return
@@ -56,6 +58,8 @@ func TestArtifacts(t *testing.T) {
 	})
 	t.Run("notices of the jars", a.checkJarNotices)
 	t.Run("a jar needs a license", checkJarNeedsLicense)
+	t.Run("SBOM of the jar", a.checkJavaSBOM)
+	t.Run("links of the READMEs", a.checkLinks)
 	t.Run("chart", a.renderChart)
 	t.Run("wheel", a.useWheel)
 	t.Run("npm tarball", a.useNPMTarball)
@@ -67,7 +71,7 @@ func (a artifacts) wheel() string      { return "dlm_client-" + a.version + "-py
 func (a artifacts) npmTarball() string { return "dlm-client-" + a.version + ".tgz" }
 
 func (a artifacts) maven(library, suffix string) string {
-	return filepath.Join("maven/dlm", library, a.version, library+"-"+a.version+suffix)
+	return filepath.Join("maven", strings.ReplaceAll(a.group, ".", "/"), library, a.version, library+"-"+a.version+suffix)
 }
 
 func (a artifacts) tarball(platform string) bundle {
@@ -95,6 +99,12 @@ func (a artifacts) files() []string {
 	for _, b := range a.bundles() {
 		all = append(all, b.file)
 	}
+	all = append(all, a.sbom("dlm-client", "java"))
+	for _, platform := range strings.Fields(*platforms) {
+		for _, program := range programsFor(platform) {
+			all = append(all, a.sbom(program, platform))
+		}
+	}
 	for _, checksum := range []string{"", ".md5", ".sha1"} {
 		all = append(all, a.maven("dlm-parent", ".pom"+checksum))
 		for _, library := range javaLibraries {
@@ -117,7 +127,7 @@ func (a artifacts) unpack(t *testing.T) {
 	sh(t, a.dir, nil, `for file; do
 		mkdir -p "$0/$file"
 		case $file in
-		*.pom | *.md5 | *.sha1) cp "$file" "$0/$file" ;;
+		*.json | *.pom | *.md5 | *.sha1) cp "$file" "$0/$file" ;;
 		*.deb) dpkg-deb --raw-extract "$file" "$0/$file" ;;
 		*) bsdtar -xf "$file" -C "$0/$file" ;;
 		esac
@@ -151,14 +161,17 @@ func (a artifacts) checkAnonymous(t *testing.T) {
 	}
 }
 
+func programsFor(platform string) []string {
+	if strings.HasPrefix(platform, "linux-") {
+		return []string{"dlm", "dlm-server"}
+	}
+	return []string{"dlm"}
+}
+
 func (a artifacts) checkBundle(t *testing.T, b bundle) {
 	prefix := filepath.Join(a.unpacked, b.file, b.prefix)
 	system, arch, _ := strings.Cut(b.platform, "-")
-	programs := []string{"dlm"}
-	if system == "linux" {
-		programs = append(programs, "dlm-server")
-	}
-	for _, name := range programs {
+	for _, name := range programsFor(b.platform) {
 		program := filepath.Join(prefix, "bin", name)
 		settings := strings.Fields(buildInfo(t, program).String())
 		if !slices.Contains(settings, "GOOS="+system) || !slices.Contains(settings, "GOARCH="+arch) {
@@ -168,6 +181,7 @@ func (a artifacts) checkBundle(t *testing.T, b bundle) {
 			t.Errorf("%s was not built from %s", name, a.commit)
 		}
 		checkGoNotices(t, prefix, program)
+		a.checkGoSBOM(t, a.sbom(name, b.platform), program)
 	}
 	if system == runtime.GOOS && arch == runtime.GOARCH {
 		works(t, prefix, a.commit)

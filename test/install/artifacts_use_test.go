@@ -66,7 +66,8 @@ func (a artifacts) useNPMTarball(t *testing.T) {
 func (a artifacts) useJars(t *testing.T) {
 	var dependencies strings.Builder
 	for _, library := range javaLibraries {
-		fmt.Fprintf(&dependencies, "<dependency><groupId>dlm</groupId><artifactId>%s</artifactId><version>%s</version></dependency>", library, a.version)
+		fmt.Fprintf(&dependencies, "<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version></dependency>",
+			a.group, library, a.version)
 		sh(t, a.unpacked, nil, `find "$0" -name '*.java' | grep .; find "$1" -name package-summary.html | grep .`,
 			a.maven(library, "-sources.jar"), a.maven(library, "-javadoc.jar"))
 	}
@@ -79,12 +80,12 @@ func (a artifacts) useJars(t *testing.T) {
 		mkdir -p local src/main/java
 		if [ -d ~/.m2/repository ]; then
 			ln -s ~/.m2/repository/* local
-			rm -f local/dlm
+			rm -f "local/${2%%.*}"
 		fi
 		echo "$0" >pom.xml
 		echo "$EXAMPLE" >src/main/java/Reports.java
 		mvn -B -q --strict-checksums -Dmaven.repo.local="$PWD/local" compile dependency:build-classpath -Dmdep.outputFile=classpath
-		test -z "$(tr : '\n' <classpath | grep -v /local/dlm/)"
+		test -z "$(tr : '\n' <classpath | grep -v "/local/${2//.//}/")"
 		java --module-path "$1" --describe-module dlm.client | grep '^exports dlm.client$'
-		echo line | java -cp "target/classes:$(<classpath)" Reports`, pom, filepath.Join(a.dir, a.maven("dlm-client", ".jar")))
+		echo line | java -cp "target/classes:$(<classpath)" Reports`, pom, filepath.Join(a.dir, a.maven("dlm-client", ".jar")), a.group)
 }

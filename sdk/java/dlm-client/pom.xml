@@ -7,6 +7,7 @@
     <version>0.9.0</version>
   </parent>
   <artifactId>dlm-client</artifactId>
+  <name>dlm client</name>
   <description>The Java client for dlm</description>
 
   <dependencies>

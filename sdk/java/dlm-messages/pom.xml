@@ -7,6 +7,7 @@
     <version>0.9.0</version>
   </parent>
   <artifactId>dlm-messages</artifactId>
+  <name>dlm messages</name>
   <description>The classes generated from dlm.proto, so that they are compiled once. dlm-client contains a relocated copy.</description>
 
   <properties>

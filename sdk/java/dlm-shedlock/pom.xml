@@ -7,6 +7,7 @@
     <version>0.9.0</version>
   </parent>
   <artifactId>dlm-shedlock</artifactId>
+  <name>dlm for ShedLock</name>
   <description>A ShedLock provider on dlm</description>
 
   <dependencies>

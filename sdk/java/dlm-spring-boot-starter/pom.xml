@@ -7,6 +7,7 @@
     <version>0.9.0</version>
   </parent>
   <artifactId>dlm-spring-boot-starter</artifactId>
+  <name>dlm Spring Boot starter</name>
   <description>Configures dlm in Spring Boot 3 and 4</description>
 
   <properties>

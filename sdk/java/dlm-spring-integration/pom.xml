@@ -7,6 +7,7 @@
     <version>0.9.0</version>
   </parent>
   <artifactId>dlm-spring-integration</artifactId>
+  <name>dlm for Spring Integration</name>
   <description>Spring Integration's LockRegistry on dlm</description>
 
   <dependencies>

@@ -7,6 +7,7 @@
     <version>0.9.0</version>
   </parent>
   <artifactId>dlm-testing</artifactId>
+  <name>dlm testing</name>
   <description>An in-memory dlm cluster for the tests of applications</description>
 
   <dependencies>
