@@ -129,7 +129,8 @@ func (l *Log) grantNamed(k *lockState, h *holdState, older []*waiter) {
 	}
 	skipped := without(free, slices.Concat(h.slots, k.freeing, k.mayHaveClaimed(older)))
 	if len(skipped) > 0 && len(h.slots) > 0 && skipped[0] < slices.Max(h.slots) {
-		l.report.Fail("G6", "position %d: token %d gets the slots %v, although %d is free", l.Index, h.Token, h.slots, skipped[0])
+		l.report.Fail("G6", "position %d: token %d gets the slots %v, and skips the unclaimed match %d",
+			l.Index, h.Token, h.slots, skipped[0])
 	}
 	if want := describeSlots(k.pool.describe(h.slots)); describeSlots(h.described) != want {
 		l.report.Fail("G6", "position %d: token %d is told of the devices %s, but has %s",
