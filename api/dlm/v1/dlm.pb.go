@@ -7353,7 +7353,7 @@ type BackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// If this is not 0, the server's metric counts the backup only after a ConfirmBackupRequest with the
 	// same key. Choose it at random. Servers before 0.10 ignore it.
-	ConfirmationKey uint64 `protobuf:"fixed64,1,opt,name=confirmation_key,json=confirmationKey,proto3" json:"confirmation_key,omitempty"`
+	ConfirmationKey uint64 `protobuf:"varint,1,opt,name=confirmation_key,json=confirmationKey,proto3" json:"confirmation_key,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -7397,7 +7397,7 @@ func (x *BackupRequest) GetConfirmationKey() uint64 {
 
 type ConfirmBackupRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	ConfirmationKey uint64                 `protobuf:"fixed64,1,opt,name=confirmation_key,json=confirmationKey,proto3" json:"confirmation_key,omitempty"`
+	ConfirmationKey uint64                 `protobuf:"varint,1,opt,name=confirmation_key,json=confirmationKey,proto3" json:"confirmation_key,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -8690,9 +8690,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\acrowded\x18\v \x01(\bR\acrowded\x12#\n" +
 	"\rbatch_version\x18\f \x01(\x04R\fbatchVersion\":\n" +
 	"\rBackupRequest\x12)\n" +
-	"\x10confirmation_key\x18\x01 \x01(\x06R\x0fconfirmationKey\"A\n" +
+	"\x10confirmation_key\x18\x01 \x01(\x04R\x0fconfirmationKey\"A\n" +
 	"\x14ConfirmBackupRequest\x12)\n" +
-	"\x10confirmation_key\x18\x01 \x01(\x06R\x0fconfirmationKey\"\x15\n" +
+	"\x10confirmation_key\x18\x01 \x01(\x04R\x0fconfirmationKey\"\x15\n" +
 	"\x13ConfirmBackupAnswer\" \n" +
 	"\n" +
 	"BackupPart\x12\x12\n" +

@@ -5,7 +5,6 @@
 package dlmv1
 
 import (
-	binary "encoding/binary"
 	fmt "fmt"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -6395,10 +6394,9 @@ func (m *BackupRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		copy(dAtA[i:], m.unknownFields)
 	}
 	if m.ConfirmationKey != 0 {
-		i -= 8
-		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.ConfirmationKey))
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ConfirmationKey))
 		i--
-		dAtA[i] = 0x9
+		dAtA[i] = 0x8
 	}
 	return len(dAtA) - i, nil
 }
@@ -6434,10 +6432,9 @@ func (m *ConfirmBackupRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) 
 		copy(dAtA[i:], m.unknownFields)
 	}
 	if m.ConfirmationKey != 0 {
-		i -= 8
-		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.ConfirmationKey))
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ConfirmationKey))
 		i--
-		dAtA[i] = 0x9
+		dAtA[i] = 0x8
 	}
 	return len(dAtA) - i, nil
 }
@@ -9571,7 +9568,7 @@ func (m *BackupRequest) SizeVT() (n int) {
 	var l int
 	_ = l
 	if m.ConfirmationKey != 0 {
-		n += 9
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ConfirmationKey))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9584,7 +9581,7 @@ func (m *ConfirmBackupRequest) SizeVT() (n int) {
 	var l int
 	_ = l
 	if m.ConfirmationKey != 0 {
-		n += 9
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ConfirmationKey))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -25296,15 +25293,24 @@ func (m *BackupRequest) UnmarshalVT(dAtA []byte) error {
 		}
 		switch fieldNum {
 		case 1:
-			if wireType != 1 {
+			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field ConfirmationKey", wireType)
 			}
 			m.ConfirmationKey = 0
-			if (iNdEx + 8) > l {
-				return io.ErrUnexpectedEOF
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ConfirmationKey |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
 			}
-			m.ConfirmationKey = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
-			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -25357,15 +25363,24 @@ func (m *ConfirmBackupRequest) UnmarshalVT(dAtA []byte) error {
 		}
 		switch fieldNum {
 		case 1:
-			if wireType != 1 {
+			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field ConfirmationKey", wireType)
 			}
 			m.ConfirmationKey = 0
-			if (iNdEx + 8) > l {
-				return io.ErrUnexpectedEOF
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ConfirmationKey |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
 			}
-			m.ConfirmationKey = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
-			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
