@@ -21,35 +21,51 @@ import (
 // Backup returns [ErrUnavailable] if no server responds, [ErrDamaged] with the file and offset if
 // stored data is corrupt, or an error from w or ctx. It also fails while another backup is running.
 func (c *Client) Backup(ctx context.Context, w io.Writer, patience time.Duration) error {
-	return c.backup(ctx, &dlmv1.BackupRequest{}, w, patience)
+	return c.backup(ctx, &BackupReceipt{}, w, patience)
 }
 
 // A BackupReceipt identifies a backup for [Client.ConfirmBackup].
-type BackupReceipt struct{ key uint64 }
+type BackupReceipt struct {
+	key     uint64
+	awaited bool // whether the server has repeated the key
+}
 
 // BackupWithReceipt is like [Client.Backup], but the server's metric for the last backup advances only
 // after [Client.ConfirmBackup]. So a backup that the caller fails to store does not silence the alert.
 func (c *Client) BackupWithReceipt(ctx context.Context, w io.Writer, patience time.Duration) (BackupReceipt, error) {
-	key := rand.Uint64() | 1 // never 0
-	if err := c.backup(ctx, &dlmv1.BackupRequest{ConfirmationKey: key}, w, patience); err != nil {
+	receipt := BackupReceipt{key: rand.Uint64() | 1} // never 0
+	if err := c.backup(ctx, &receipt, w, patience); err != nil {
 		return BackupReceipt{}, err
 	}
-	return BackupReceipt{key}, nil
+	return receipt, nil
 }
 
 // ConfirmBackup reports that a backup is stored and verified. The receipt may be another Client's.
 // It retries until ctx ends. No error affects the backup itself.
 //
-// It returns [ErrNotFound] if the leader has changed or restarted since it sent the backup. It returns
-// [ErrUnsupported] for a server before 0.10, which counts each backup that it has sent.
+// It returns [ErrNotFound] if the leader has changed or restarted since it sent the backup. It does
+// nothing for the backup of a server before 0.10, which has counted it already.
 func (c *Client) ConfirmBackup(ctx context.Context, receipt BackupReceipt) error {
+	if !receipt.awaited {
+		return nil
+	}
 	return c.administer(ctx, "confirm backup", func(cc *grpc.ClientConn) error {
-		_, err := dlmv1grpc.NewBackupsClient(cc).Confirm(ctx, &dlmv1.ConfirmBackupRequest{ConfirmationKey: receipt.key})
-		return statusError(err)
+		stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, &dlmv1.BackupRequest{ConfirmationKey: receipt.key, Confirm: true})
+		if err != nil {
+			return statusError(err)
+		}
+		switch _, err := stream.Recv(); {
+		case err == nil: // closing the connection ends this unwanted backup
+			return fmt.Errorf("%w: an older member has become the leader", ErrNotFound)
+		case errors.Is(err, io.EOF):
+			return nil
+		default:
+			return statusError(err)
+		}
 	})
 }
 
-func (c *Client) backup(ctx context.Context, r *dlmv1.BackupRequest, w io.Writer, patience time.Duration) error {
+func (c *Client) backup(ctx context.Context, r *BackupReceipt, w io.Writer, patience time.Duration) error {
 	if err := checkDuration("patience", patience); err != nil {
 		return err
 	}
@@ -76,7 +92,7 @@ const backupTries = 3
 var errBackupTimeout = fmt.Errorf("%w: the server did not answer in time", ErrUnavailable)
 
 // backupFrom makes one attempt at a backup, and reports whether it began to write to w.
-func backupFrom(ctx context.Context, n *network, attempt int, r *dlmv1.BackupRequest, w io.Writer, patience time.Duration) (bool, error) {
+func backupFrom(ctx context.Context, n *network, attempt int, r *BackupReceipt, w io.Writer, patience time.Duration) (bool, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	first := func() {}
@@ -94,9 +110,9 @@ func backupFrom(ctx context.Context, n *network, attempt int, r *dlmv1.BackupReq
 	return began, n.atServer(cc, err)
 }
 
-// copyBackup streams a backup to w. It calls first as soon as data arrives.
-func copyBackup(ctx context.Context, cc *grpc.ClientConn, r *dlmv1.BackupRequest, w io.Writer, first func()) (began bool, err error) {
-	stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, r)
+// copyBackup streams a backup to w. It calls first as soon as data arrives, and updates r.
+func copyBackup(ctx context.Context, cc *grpc.ClientConn, r *BackupReceipt, w io.Writer, first func()) (began bool, err error) {
+	stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, &dlmv1.BackupRequest{ConfirmationKey: r.key})
 	for err == nil {
 		var p *dlmv1.BackupPart
 		if p, err = stream.Recv(); err != nil {
@@ -104,6 +120,7 @@ func copyBackup(ctx context.Context, cc *grpc.ClientConn, r *dlmv1.BackupRequest
 		}
 		first()
 		began = true
+		r.awaited = p.GetConfirmationKey() != 0
 		if _, err := w.Write(p.GetData()); err != nil {
 			return began, err
 		}

@@ -89,6 +89,9 @@ func (s adminService) Backup(r *dlmv1.BackupRequest, stream grpc.ServerStreaming
 	if err := s.mayOperate(stream.Context(), "take a backup"); err != nil {
 		return err
 	}
+	if r.GetConfirm() {
+		return s.confirmBackup(r.GetConfirmationKey())
+	}
 	s.audit.Action("backup", "backup started", listener.Caller(stream.Context()))
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
@@ -101,7 +104,7 @@ func (s adminService) Backup(r *dlmv1.BackupRequest, stream grpc.ServerStreaming
 			for len(b) > 0 {
 				part := b[:min(len(b), backupMessage)]
 				b = b[len(part):]
-				if err := stream.Send(&dlmv1.BackupPart{Data: part}); err != nil {
+				if err := stream.Send(&dlmv1.BackupPart{Data: part, ConfirmationKey: r.GetConfirmationKey()}); err != nil {
 					return err
 				}
 				patience.Reset(backupPatience)

@@ -1,15 +1,11 @@
 package grpcserver
 
 import (
-	"context"
 	"slices"
 	"sync"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	dlmv1 "dlm/api/dlm/v1"
-	"dlm/api/dlm/v1/dlmv1grpc"
 )
 
 // sentBackups has the confirmation keys of the latest backups that were sent whole. One key would not
@@ -41,19 +37,10 @@ func (s *Server) onBackupSent(confirmationKey uint64) {
 	s.sentBackups.add(confirmationKey)
 }
 
-type backupsService struct {
-	dlmv1grpc.UnimplementedBackupsServer
-	*Server
-}
-
-// Confirm implements the RPC.
-func (s backupsService) Confirm(ctx context.Context, r *dlmv1.ConfirmBackupRequest) (*dlmv1.ConfirmBackupAnswer, error) {
-	if err := s.mayOperate(ctx, "confirm a backup"); err != nil {
-		return nil, err
-	}
-	if !s.sentBackups.has(r.GetConfirmationKey()) {
-		return nil, status.Error(codes.NotFound, "the leader has no record of this backup; it may have changed or restarted")
+func (s *Server) confirmBackup(key uint64) error {
+	if !s.sentBackups.has(key) {
+		return status.Error(codes.NotFound, "the leader has no record of this backup; it may have changed or restarted")
 	}
 	s.metrics.RecordBackup()
-	return &dlmv1.ConfirmBackupAnswer{}, nil
+	return nil
 }

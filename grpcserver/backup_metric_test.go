@@ -63,7 +63,13 @@ func TestBackupWithAKeyCountsOnceConfirmed(t *testing.T) {
 			t.Helper()
 			time.Sleep(5 * time.Second)
 			wantTime := last()
-			_, err := dlmv1grpc.NewBackupsClient(cc).Confirm(t.Context(), &dlmv1.ConfirmBackupRequest{ConfirmationKey: key})
+			stream, err := dlmv1grpc.NewAdminClient(cc).Backup(t.Context(), &dlmv1.BackupRequest{ConfirmationKey: key, Confirm: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err = stream.Recv(); err == io.EOF {
+				err = nil
+			}
 			if want == codes.OK {
 				wantTime = time.Now().Unix()
 			}
@@ -75,7 +81,10 @@ func TestBackupWithAKeyCountsOnceConfirmed(t *testing.T) {
 		for key := uint64(1); key <= 17; key++ {
 			stream, err := dlmv1grpc.NewAdminClient(cc).Backup(t.Context(), &dlmv1.BackupRequest{ConfirmationKey: key})
 			for err == nil {
-				_, err = stream.Recv()
+				var part *dlmv1.BackupPart
+				if part, err = stream.Recv(); err == nil && part.ConfirmationKey != key {
+					t.Fatalf("a part has the key %d, want %d", part.ConfirmationKey, key)
+				}
 			}
 			if err != io.EOF || last() != 0 {
 				t.Fatalf("an unconfirmed backup ended with %v, and set the time to %d", err, last())

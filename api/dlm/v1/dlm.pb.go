@@ -7351,11 +7351,14 @@ func (x *Hello) GetBatchVersion() uint64 {
 
 type BackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// If this is not 0, the server's metric counts the backup only after a ConfirmBackupRequest with the
-	// same key. Choose it at random. Servers before 0.10 ignore it.
+	// If this is not 0, the server's metric counts the backup only once it is confirmed. Choose it at random.
 	ConfirmationKey uint64 `protobuf:"varint,1,opt,name=confirmation_key,json=confirmationKey,proto3" json:"confirmation_key,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Takes no backup, but reports that the one with this key is stored and verified. It can be repeated.
+	// It fails with NOT_FOUND unless the key is among the last 16 that this member has served since it
+	// started. It is no method of its own, so that it passes every proxy that passes backups.
+	Confirm       bool `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupRequest) Reset() {
@@ -7395,97 +7398,26 @@ func (x *BackupRequest) GetConfirmationKey() uint64 {
 	return 0
 }
 
-type ConfirmBackupRequest struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	ConfirmationKey uint64                 `protobuf:"varint,1,opt,name=confirmation_key,json=confirmationKey,proto3" json:"confirmation_key,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
-}
-
-func (x *ConfirmBackupRequest) Reset() {
-	*x = ConfirmBackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ConfirmBackupRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ConfirmBackupRequest) ProtoMessage() {}
-
-func (x *ConfirmBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+func (x *BackupRequest) GetConfirm() bool {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
+		return x.Confirm
 	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ConfirmBackupRequest.ProtoReflect.Descriptor instead.
-func (*ConfirmBackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
-}
-
-func (x *ConfirmBackupRequest) GetConfirmationKey() uint64 {
-	if x != nil {
-		return x.ConfirmationKey
-	}
-	return 0
-}
-
-type ConfirmBackupAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ConfirmBackupAnswer) Reset() {
-	*x = ConfirmBackupAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ConfirmBackupAnswer) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ConfirmBackupAnswer) ProtoMessage() {}
-
-func (x *ConfirmBackupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ConfirmBackupAnswer.ProtoReflect.Descriptor instead.
-func (*ConfirmBackupAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
+	return false
 }
 
 // BackupPart is the next chunk of a backup file. Package replica/backup defines the format.
 type BackupPart struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// Repeats that of the request. If it is 0, do not confirm: a server before 0.10 would send another backup.
+	ConfirmationKey uint64 `protobuf:"varint,2,opt,name=confirmation_key,json=confirmationKey,proto3" json:"confirmation_key,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7497,7 +7429,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7510,7 +7442,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -7518,6 +7450,13 @@ func (x *BackupPart) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+func (x *BackupPart) GetConfirmationKey() uint64 {
+	if x != nil {
+		return x.ConfirmationKey
+	}
+	return 0
 }
 
 // ChangeMembersRequest describes a desired state of the cluster. Resend it until the answer has
@@ -7538,7 +7477,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7550,7 +7489,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7563,7 +7502,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -7628,7 +7567,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7640,7 +7579,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7653,7 +7592,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -7682,7 +7621,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7694,7 +7633,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7707,7 +7646,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -7733,7 +7672,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7745,7 +7684,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7758,7 +7697,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -7782,7 +7721,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7794,7 +7733,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7807,7 +7746,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{74}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -7834,7 +7773,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7846,7 +7785,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7859,7 +7798,7 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{75}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
@@ -7879,7 +7818,7 @@ type Close_Hold struct {
 
 func (x *Close_Hold) Reset() {
 	*x = Close_Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7891,7 +7830,7 @@ func (x *Close_Hold) String() string {
 func (*Close_Hold) ProtoMessage() {}
 
 func (x *Close_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7936,7 +7875,7 @@ type ChangePool_Slot struct {
 
 func (x *ChangePool_Slot) Reset() {
 	*x = ChangePool_Slot{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7948,7 +7887,7 @@ func (x *ChangePool_Slot) String() string {
 func (*ChangePool_Slot) ProtoMessage() {}
 
 func (x *ChangePool_Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7998,7 +7937,7 @@ type Browse_Ranking struct {
 
 func (x *Browse_Ranking) Reset() {
 	*x = Browse_Ranking{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8010,7 +7949,7 @@ func (x *Browse_Ranking) String() string {
 func (*Browse_Ranking) ProtoMessage() {}
 
 func (x *Browse_Ranking) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8688,15 +8627,14 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04term\x18\n" +
 	" \x01(\x04R\x04term\x12\x18\n" +
 	"\acrowded\x18\v \x01(\bR\acrowded\x12#\n" +
-	"\rbatch_version\x18\f \x01(\x04R\fbatchVersion\":\n" +
+	"\rbatch_version\x18\f \x01(\x04R\fbatchVersion\"T\n" +
 	"\rBackupRequest\x12)\n" +
-	"\x10confirmation_key\x18\x01 \x01(\x04R\x0fconfirmationKey\"A\n" +
-	"\x14ConfirmBackupRequest\x12)\n" +
-	"\x10confirmation_key\x18\x01 \x01(\x04R\x0fconfirmationKey\"\x15\n" +
-	"\x13ConfirmBackupAnswer\" \n" +
+	"\x10confirmation_key\x18\x01 \x01(\x04R\x0fconfirmationKey\x12\x18\n" +
+	"\aconfirm\x18\x02 \x01(\bR\aconfirm\"K\n" +
 	"\n" +
 	"BackupPart\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\x90\x01\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12)\n" +
+	"\x10confirmation_key\x18\x02 \x01(\x04R\x0fconfirmationKey\"\x90\x01\n" +
 	"\x14ChangeMembersRequest\x12.\n" +
 	"\x06remove\x18\x01 \x01(\v2\x14.dlm.v1.RemoveMemberH\x00R\x06remove\x122\n" +
 	"\btransfer\x18\x02 \x01(\v2\x14.dlm.v1.TransferLeadH\x00R\btransfer\x12\x0e\n" +
@@ -8769,7 +8707,7 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
@@ -8844,18 +8782,16 @@ var file_dlm_v1_dlm_proto_goTypes = []any{
 	(*ServerFrame)(nil),          // 70: dlm.v1.ServerFrame
 	(*Hello)(nil),                // 71: dlm.v1.Hello
 	(*BackupRequest)(nil),        // 72: dlm.v1.BackupRequest
-	(*ConfirmBackupRequest)(nil), // 73: dlm.v1.ConfirmBackupRequest
-	(*ConfirmBackupAnswer)(nil),  // 74: dlm.v1.ConfirmBackupAnswer
-	(*BackupPart)(nil),           // 75: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 76: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 77: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 78: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 79: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 80: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 81: dlm.v1.FoundAnswer
-	(*Close_Hold)(nil),           // 82: dlm.v1.Close.Hold
-	(*ChangePool_Slot)(nil),      // 83: dlm.v1.ChangePool.Slot
-	(*Browse_Ranking)(nil),       // 84: dlm.v1.Browse.Ranking
+	(*BackupPart)(nil),           // 73: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 74: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 75: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 76: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 77: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 78: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 79: dlm.v1.FoundAnswer
+	(*Close_Hold)(nil),           // 80: dlm.v1.Close.Hold
+	(*ChangePool_Slot)(nil),      // 81: dlm.v1.ChangePool.Slot
+	(*Browse_Ranking)(nil),       // 82: dlm.v1.Browse.Ranking
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	7,   // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
@@ -8877,12 +8813,12 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	17,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
 	23,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
 	11,  // 18: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
-	82,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
+	80,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
 	2,   // 20: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
 	0,   // 21: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
 	11,  // 22: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
 	3,   // 23: dlm.v1.ChangePool.kind:type_name -> dlm.v1.ChangePool.Kind
-	83,  // 24: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
+	81,  // 24: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
 	27,  // 25: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
 	26,  // 26: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
 	6,   // 27: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
@@ -8924,7 +8860,7 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	40,  // 63: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
 	42,  // 64: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
 	48,  // 65: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
-	84,  // 66: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
+	82,  // 66: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
 	52,  // 67: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
 	59,  // 68: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
 	52,  // 69: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
@@ -8969,8 +8905,8 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	32,  // 108: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
 	58,  // 109: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
 	37,  // 110: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	77,  // 111: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	78,  // 112: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	75,  // 111: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	76,  // 112: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
 	11,  // 113: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
 	114, // [114:114] is the sub-list for method output_type
 	114, // [114:114] is the sub-list for method input_type
@@ -9032,18 +8968,18 @@ func file_dlm_v1_dlm_proto_init() {
 	}
 	file_dlm_v1_dlm_proto_msgTypes[54].OneofWrappers = []any{}
 	file_dlm_v1_dlm_proto_msgTypes[60].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[70].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[68].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[77].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[75].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   79,
+			NumMessages:   77,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,7 +1,6 @@
 package processtest
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,20 +19,23 @@ import (
 // backupMock sends a given backup, and records the keys that it gets.
 type backupMock struct {
 	dlmv1grpc.UnimplementedAdminServer
-	dlmv1grpc.UnimplementedBackupsServer
+	older                bool
 	backup               []byte
 	answer               codes.Code
 	requested, confirmed atomic.Uint64
 }
 
 func (m *backupMock) Backup(r *dlmv1.BackupRequest, stream grpc.ServerStreamingServer[dlmv1.BackupPart]) error {
-	m.requested.Store(r.GetConfirmationKey())
-	return stream.Send(&dlmv1.BackupPart{Data: m.backup})
-}
-
-func (m *backupMock) Confirm(_ context.Context, r *dlmv1.ConfirmBackupRequest) (*dlmv1.ConfirmBackupAnswer, error) {
-	m.confirmed.Store(r.GetConfirmationKey())
-	return &dlmv1.ConfirmBackupAnswer{}, status.Error(m.answer, "as planned")
+	key := r.GetConfirmationKey()
+	if r.GetConfirm() {
+		m.confirmed.Store(key)
+		return status.Error(m.answer, "as planned")
+	}
+	m.requested.Store(key)
+	if m.older {
+		key = 0
+	}
+	return stream.Send(&dlmv1.BackupPart{Data: m.backup, ConfirmationKey: key})
 }
 
 func (m *backupMock) serve(t *testing.T) (addr string) {
@@ -43,7 +45,6 @@ func (m *backupMock) serve(t *testing.T) (addr string) {
 	}
 	server := grpc.NewServer()
 	dlmv1grpc.RegisterAdminServer(server, m)
-	dlmv1grpc.RegisterBackupsServer(server, m)
 	go func() { _ = server.Serve(ln) }()
 	t.Cleanup(server.Stop)
 	return ln.Addr().String()
@@ -65,18 +66,19 @@ func TestOnlyAStoredBackupIsConfirmed(t *testing.T) {
 	for name, c := range map[string]struct {
 		args         string
 		missingBytes int
+		older        bool
 		answer       codes.Code
 		want         outcome
 	}{
 		"file":           {args: "file", want: stored},
 		"series":         {args: ". --keep 1", want: stored},
-		"older server":   {args: "file", answer: codes.Unimplemented, want: stored},
+		"older server":   {args: "file", older: true, want: outcome{succeeds: true, hasKey: true}},
 		"another leader": {args: "file", answer: codes.NotFound, want: outcome{true, true, true, true}},
 		"stream":         {args: "-", want: outcome{succeeds: true}},
 		"corrupt file":   {args: "file", missingBytes: 1, want: outcome{hasKey: true}},
 		"corrupt series": {args: ". --keep 1", missingBytes: 1, want: outcome{hasKey: true}},
 	} {
-		mock := &backupMock{backup: whole[:len(whole)-c.missingBytes], answer: c.answer}
+		mock := &backupMock{backup: whole[:len(whole)-c.missingBytes], answer: c.answer, older: c.older}
 		code, out := shell(t, mock.serve(t), t.TempDir(), "dlm backup --connect-timeout 1m > /dev/null "+c.args)
 		key, confirmed := mock.requested.Load(), mock.confirmed.Load()
 		got := outcome{code == 0, key != 0, confirmed != 0, strings.Contains(out, "warning")}

@@ -34,9 +34,7 @@ const file_dlm_v1_service_proto_rawDesc = "" +
 	"\x04Call\x12\x0f.dlm.v1.Request\x1a\x0e.dlm.v1.Answer\x12)\n" +
 	"\x05Query\x12\f.dlm.v1.Read\x1a\x12.dlm.v1.ReadAnswer2>\n" +
 	"\x05Admin\x125\n" +
-	"\x06Backup\x12\x15.dlm.v1.BackupRequest\x1a\x12.dlm.v1.BackupPart0\x012O\n" +
-	"\aBackups\x12D\n" +
-	"\aConfirm\x12\x1c.dlm.v1.ConfirmBackupRequest\x1a\x1b.dlm.v1.ConfirmBackupAnswer2\x87\x01\n" +
+	"\x06Backup\x12\x15.dlm.v1.BackupRequest\x1a\x12.dlm.v1.BackupPart0\x012\x87\x01\n" +
 	"\x05Group\x12J\n" +
 	"\rChangeMembers\x12\x1c.dlm.v1.ChangeMembersRequest\x1a\x1b.dlm.v1.ChangeMembersAnswer\x122\n" +
 	"\x05Found\x12\x14.dlm.v1.FoundRequest\x1a\x13.dlm.v1.FoundAnswerB$Z\"dlm/api/dlm/v1/dlmv1grpc;dlmv1grpcb\x06proto3"
@@ -46,34 +44,30 @@ var file_dlm_v1_service_proto_goTypes = []any{
 	(*v1.Request)(nil),              // 1: dlm.v1.Request
 	(*v1.Read)(nil),                 // 2: dlm.v1.Read
 	(*v1.BackupRequest)(nil),        // 3: dlm.v1.BackupRequest
-	(*v1.ConfirmBackupRequest)(nil), // 4: dlm.v1.ConfirmBackupRequest
-	(*v1.ChangeMembersRequest)(nil), // 5: dlm.v1.ChangeMembersRequest
-	(*v1.FoundRequest)(nil),         // 6: dlm.v1.FoundRequest
-	(*v1.ServerFrame)(nil),          // 7: dlm.v1.ServerFrame
-	(*v1.Answer)(nil),               // 8: dlm.v1.Answer
-	(*v1.ReadAnswer)(nil),           // 9: dlm.v1.ReadAnswer
-	(*v1.BackupPart)(nil),           // 10: dlm.v1.BackupPart
-	(*v1.ConfirmBackupAnswer)(nil),  // 11: dlm.v1.ConfirmBackupAnswer
-	(*v1.ChangeMembersAnswer)(nil),  // 12: dlm.v1.ChangeMembersAnswer
-	(*v1.FoundAnswer)(nil),          // 13: dlm.v1.FoundAnswer
+	(*v1.ChangeMembersRequest)(nil), // 4: dlm.v1.ChangeMembersRequest
+	(*v1.FoundRequest)(nil),         // 5: dlm.v1.FoundRequest
+	(*v1.ServerFrame)(nil),          // 6: dlm.v1.ServerFrame
+	(*v1.Answer)(nil),               // 7: dlm.v1.Answer
+	(*v1.ReadAnswer)(nil),           // 8: dlm.v1.ReadAnswer
+	(*v1.BackupPart)(nil),           // 9: dlm.v1.BackupPart
+	(*v1.ChangeMembersAnswer)(nil),  // 10: dlm.v1.ChangeMembersAnswer
+	(*v1.FoundAnswer)(nil),          // 11: dlm.v1.FoundAnswer
 }
 var file_dlm_v1_service_proto_depIdxs = []int32{
 	0,  // 0: dlm.v1.Locks.Stream:input_type -> dlm.v1.ClientFrame
 	1,  // 1: dlm.v1.Locks.Call:input_type -> dlm.v1.Request
 	2,  // 2: dlm.v1.Locks.Query:input_type -> dlm.v1.Read
 	3,  // 3: dlm.v1.Admin.Backup:input_type -> dlm.v1.BackupRequest
-	4,  // 4: dlm.v1.Backups.Confirm:input_type -> dlm.v1.ConfirmBackupRequest
-	5,  // 5: dlm.v1.Group.ChangeMembers:input_type -> dlm.v1.ChangeMembersRequest
-	6,  // 6: dlm.v1.Group.Found:input_type -> dlm.v1.FoundRequest
-	7,  // 7: dlm.v1.Locks.Stream:output_type -> dlm.v1.ServerFrame
-	8,  // 8: dlm.v1.Locks.Call:output_type -> dlm.v1.Answer
-	9,  // 9: dlm.v1.Locks.Query:output_type -> dlm.v1.ReadAnswer
-	10, // 10: dlm.v1.Admin.Backup:output_type -> dlm.v1.BackupPart
-	11, // 11: dlm.v1.Backups.Confirm:output_type -> dlm.v1.ConfirmBackupAnswer
-	12, // 12: dlm.v1.Group.ChangeMembers:output_type -> dlm.v1.ChangeMembersAnswer
-	13, // 13: dlm.v1.Group.Found:output_type -> dlm.v1.FoundAnswer
-	7,  // [7:14] is the sub-list for method output_type
-	0,  // [0:7] is the sub-list for method input_type
+	4,  // 4: dlm.v1.Group.ChangeMembers:input_type -> dlm.v1.ChangeMembersRequest
+	5,  // 5: dlm.v1.Group.Found:input_type -> dlm.v1.FoundRequest
+	6,  // 6: dlm.v1.Locks.Stream:output_type -> dlm.v1.ServerFrame
+	7,  // 7: dlm.v1.Locks.Call:output_type -> dlm.v1.Answer
+	8,  // 8: dlm.v1.Locks.Query:output_type -> dlm.v1.ReadAnswer
+	9,  // 9: dlm.v1.Admin.Backup:output_type -> dlm.v1.BackupPart
+	10, // 10: dlm.v1.Group.ChangeMembers:output_type -> dlm.v1.ChangeMembersAnswer
+	11, // 11: dlm.v1.Group.Found:output_type -> dlm.v1.FoundAnswer
+	6,  // [6:12] is the sub-list for method output_type
+	0,  // [0:6] is the sub-list for method input_type
 	0,  // [0:0] is the sub-list for extension type_name
 	0,  // [0:0] is the sub-list for extension extendee
 	0,  // [0:0] is the sub-list for field type_name
@@ -92,7 +86,7 @@ func file_dlm_v1_service_proto_init() {
 			NumEnums:      0,
 			NumMessages:   0,
 			NumExtensions: 0,
-			NumServices:   4,
+			NumServices:   3,
 		},
 		GoTypes:           file_dlm_v1_service_proto_goTypes,
 		DependencyIndexes: file_dlm_v1_service_proto_depIdxs,

@@ -2,7 +2,6 @@ package datadir
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -57,10 +56,7 @@ func (b *serverBackup) confirm() {
 	err := b.g.Call(func(ctx context.Context, c *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 		defer cancel()
-		if err := c.ConfirmBackup(ctx, b.receipt); !errors.Is(err, client.ErrUnsupported) {
-			return err
-		}
-		return nil // an older server has counted it already
+		return c.ConfirmBackup(ctx, b.receipt)
 	})
 	if err != nil {
 		printWarning(fmt.Errorf("the backup is stored and verified, but the servers' metric may not count it: %s",
