@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
@@ -59,6 +61,8 @@ func (c *Client) ConfirmBackup(ctx context.Context, receipt BackupReceipt) error
 			return fmt.Errorf("%w: an older member has become the leader", ErrNotFound)
 		case errors.Is(err, io.EOF):
 			return nil
+		case status.Code(err) == codes.ResourceExhausted: // the server cannot check the permission for now
+			return errIncomplete
 		default:
 			return statusError(err)
 		}

@@ -28,7 +28,9 @@ type backupMock struct {
 func (m *backupMock) Backup(r *dlmv1.BackupRequest, stream grpc.ServerStreamingServer[dlmv1.BackupPart]) error {
 	key := r.GetConfirmationKey()
 	if r.GetConfirm() {
-		m.confirmed.Store(key)
+		if isRetry := m.confirmed.Swap(key) != 0; isRetry {
+			return nil
+		}
 		return status.Error(m.answer, "as planned")
 	}
 	m.requested.Store(key)
@@ -74,6 +76,7 @@ func TestOnlyAStoredBackupIsConfirmed(t *testing.T) {
 		"series":         {args: ". --keep 1", want: stored},
 		"older server":   {args: "file", older: true, want: outcome{succeeds: true, hasKey: true}},
 		"another leader": {args: "file", answer: codes.NotFound, want: outcome{true, true, true, true}},
+		"overload":       {args: "file", answer: codes.ResourceExhausted, want: stored},
 		"stream":         {args: "-", want: outcome{succeeds: true}},
 		"corrupt file":   {args: "file", missingBytes: 1, want: outcome{hasKey: true}},
 		"corrupt series": {args: ". --keep 1", missingBytes: 1, want: outcome{hasKey: true}},
@@ -85,5 +88,19 @@ func TestOnlyAStoredBackupIsConfirmed(t *testing.T) {
 		if got != c.want || got.confirms && confirmed != key {
 			t.Errorf("%s: got %+v and the keys %x and %x, want %+v\n%s", name, got, key, confirmed, c.want, out)
 		}
+	}
+}
+
+func TestBackupIsConfirmedWithATokenFromAPipe(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	addr, _ := startServerOn(t, filepath.Join(dir, "data"))
+	code, out := shell(t, addr, dir, `set -e
+		dlm rights token admin --file token
+		dlm backup file --token-file <(cat token) 2> err
+		cat err
+		test ! -s err`)
+	if code != 0 {
+		t.Errorf("exit code %d: %s", code, out)
 	}
 }

@@ -113,6 +113,7 @@ backup and exits with 74.`,
 			defer stop()
 			backups.stopped = ctx.Done()
 			remote := &serverBackup{g: g, toFile: args[0] != "-"}
+			defer remote.close()
 			write := func(w io.Writer) error {
 				if data != "" {
 					return backupDir(ctx, data, w)
@@ -130,7 +131,7 @@ backup and exits with 74.`,
 				v, err = BackupToFile(args[0], force, write)
 			}
 			if stored := err == nil || errors.Is(err, errCannotPrune); stored && data == "" {
-				remote.confirm()
+				remote.confirm(ctx)
 			}
 			if err != nil {
 				if cause := context.Cause(ctx); cause != nil {

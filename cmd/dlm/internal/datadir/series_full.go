@@ -6,18 +6,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"syscall"
 
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver"
+	"dlm/wal/osfs"
 )
 
 const adviceOnFullVolume = "Enlarge the volume, delete files from it, or lower --keep"
-
-func isOutOfSpace(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
 
 // createFreeingSpace calls create. If the volume is full, it removes the backups beyond keep, and
 // tries once more.
@@ -28,7 +24,7 @@ func (s series) createFreeingSpace(keep uint64, write func(io.Writer) error) (se
 		return write(&first)
 	})
 	header, headerErr := parseAnyHeader(first.head)
-	if !isOutOfSpace(err) || headerErr != nil { // nothing reaches the volume before the header
+	if !osfs.IsOutOfSpace(err) || headerErr != nil { // nothing reaches the volume before the header
 		return file, v, err
 	}
 	surplus, checkErr := s.surplus(header, keep)
@@ -44,7 +40,7 @@ func (s series) createFreeingSpace(keep uint64, write func(io.Writer) error) (se
 		human.Printable(s.dir), output.Count(len(removed), "backup"), keep))
 	file, v, err = s.create(write)
 	v.Removed = removed
-	if isOutOfSpace(err) {
+	if osfs.IsOutOfSpace(err) {
 		err = fmt.Errorf("%w\n%s", err, adviceOnFullVolume)
 	}
 	return file, v, err
@@ -88,15 +84,15 @@ func (s series) ofCluster(cluster grpcserver.BackupHeader) ([]BackupView, error)
 }
 
 func (s series) verify(path string) error {
-	select {
-	case <-s.stopped:
-		return context.Canceled
-	default:
-	}
 	// This refuses a link, whose target might be among the removed files.
 	if _, err := (seriesFile{path: path}).describe(); err != nil {
 		return err
 	}
 	_, err := verifyWritten(path)
-	return err
+	select {
+	case <-s.stopped:
+		return context.Canceled
+	default:
+		return err
+	}
 }

@@ -89,3 +89,13 @@ func TestSignalEndsTheVerification(t *testing.T) {
 	}
 	s.hasOnly(old...)
 }
+
+func TestFullVolumeKeepsTheTargetOfALink(t *testing.T) {
+	s := newSeriesFixture(t)
+	old := s.takeAt(0, 0)
+	s.check(errors.Join(os.Remove(old[1]), os.Symlink(old[0], old[1])))
+	if _, _, err := s.addWithSpaceFor(2, 1); err == nil {
+		t.Error("the link counted as a backup")
+	}
+	s.hasOnly(old...)
+}
