@@ -21,10 +21,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/test/bufconn"
 
 	"dlm/client"
 	"dlm/grpcserver"
+	"dlm/internal/memnet"
 	"dlm/internal/testhook"
 )
 
@@ -69,8 +69,8 @@ func (s *Server) clock() time.Duration { return time.Since(s.began) }
 func (s *Server) start() {
 	s.t.Helper()
 	o := s.options
-	l := bufconn.Listen(64 << 10)
-	o.Listener = listener{l}
+	l := memnet.Listen(64 << 10)
+	o.Listener = l
 	running, err := grpcserver.Open(o)
 	if err != nil {
 		s.t.Fatalf("dlmtest: %v", err)

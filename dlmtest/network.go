@@ -7,7 +7,7 @@ import (
 	"net"
 	"sync"
 
-	"google.golang.org/grpc/test/bufconn"
+	"dlm/internal/memnet"
 )
 
 var errDown = errors.New("dlmtest: the server is not running")
@@ -15,10 +15,10 @@ var errDown = errors.New("dlmtest: the server is not running")
 // network leads to the server, if one runs.
 type network struct {
 	mu     sync.Mutex
-	server *bufconn.Listener
+	server *memnet.Listener
 }
 
-func (n *network) serve(l *bufconn.Listener) {
+func (n *network) serve(l *memnet.Listener) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.server = l
@@ -31,7 +31,7 @@ func (n *network) dial(ctx context.Context) (net.Conn, error) {
 	if server == nil {
 		return nil, errDown
 	}
-	return server.DialContext(ctx)
+	return server.Dial(ctx)
 }
 
 // link is one client's way through the network.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/test/bufconn"
+	"dlm/internal/memnet"
 )
 
 // memoryNetwork connects members and clients without sockets, so that they can run in virtual time.
@@ -21,7 +21,7 @@ type memoryNetwork struct {
 }
 
 type memoryListener struct {
-	*bufconn.Listener
+	*memnet.Listener
 	address netip.AddrPort
 }
 
@@ -38,7 +38,7 @@ func (n *memoryNetwork) listen(address string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := memoryListener{bufconn.Listen(64 << 10), parsed}
+	l := memoryListener{memnet.Listen(64 << 10), parsed}
 	n.listeners.Store(address, l)
 	return l, nil
 }
@@ -52,7 +52,7 @@ func (n *memoryNetwork) DialContext(ctx context.Context, _, address string) (net
 	if !found {
 		return nil, syscall.ECONNREFUSED
 	}
-	c, err := l.(memoryListener).DialContext(ctx)
+	c, err := l.(memoryListener).Dial(ctx)
 	if err != nil && !errors.Is(err, ctx.Err()) {
 		return nil, syscall.ECONNREFUSED // the listener is closed
 	}

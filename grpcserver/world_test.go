@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
-	"google.golang.org/grpc/test/bufconn"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/internal/memnet"
 	"dlm/test/kit/ports"
 )
 
@@ -42,8 +42,8 @@ func start(t *testing.T, o Options) *running {
 // startInMemory is start without a network.
 func startInMemory(t *testing.T, o Options) *running {
 	t.Helper()
-	l := bufconn.Listen(64 << 10)
-	return startOn(t, o, l, func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) })
+	l := memnet.Listen(64 << 10)
+	return startOn(t, o, l, func(ctx context.Context, _ string) (net.Conn, error) { return l.Dial(ctx) })
 }
 
 func startOn(t *testing.T, o Options, l net.Listener, dial func(context.Context, string) (net.Conn, error)) *running {

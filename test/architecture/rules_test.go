@@ -42,6 +42,7 @@ const (
 	labels   = "dlm/internal/label"
 	deadlock = "dlm/internal/deadlock"
 	memberid = "dlm/internal/memberid"
+	memnet   = "dlm/internal/memnet"
 	testhook = "dlm/internal/testhook"
 )
 
@@ -231,7 +232,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/dlmtest", why: "tests of applications run the real server and the real client, as they are",
-		ours: []string{"dlm/client", "dlm/grpcserver", testhook}, theirs: []string{grpc, grpc + "/"},
+		ours: []string{"dlm/client", "dlm/grpcserver", memnet, testhook}, theirs: []string{grpc, grpc + "/"},
 	},
 	{
 		pkg: "dlm/test/wholecluster", why: "it runs real servers and clients through their public API, on the simulator's disk; core and backup are for restoring onto that disk, testhook scales a limit to it, and certs and issuer make credentials",
@@ -284,6 +285,7 @@ var rules = []rule{
 		pkg: "dlm/core/internal/claims", why: "the queue rule of named pools knows neither sessions nor messages",
 		ours: []string{named, "dlm/core/internal/container"}, pure: true,
 	},
+	{pkg: memnet, why: "it carries bytes, and does not know who sends them"},
 	{pkg: testhook, why: "both the client and dlmtest import it"},
 	{pkg: reach, why: "it connects to an address, and does not know what listens there"},
 	{

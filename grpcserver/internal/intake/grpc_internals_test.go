@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/encoding/gzip"
-	"google.golang.org/grpc/test/bufconn"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/internal/memnet"
 )
 
 // These tests state what grpc_internals.go relies on. If one fails after an update of gRPC, adapt
@@ -46,13 +46,13 @@ func inUnaryCall(t *testing.T, f func(*testing.T, context.Context, grpc.ClientSt
 			<-t.Context().Done()
 			return nil, io.EOF
 		}
-		server, l := grpc.NewServer(grpc.StaticStreamWindowSize(StreamWindow), grpc.StaticConnWindowSize(8*StreamWindow)), bufconn.Listen(1<<16)
+		server, l := grpc.NewServer(grpc.StaticStreamWindowSize(StreamWindow), grpc.StaticConnWindowSize(8*StreamWindow)), memnet.Listen(1<<16)
 		server.RegisterService(&grpc.ServiceDesc{ServiceName: "s", Methods: []grpc.MethodDesc{{MethodName: "m", Handler: handler}}}, nil)
 		go func() { _ = server.Serve(l) }()
 		defer server.Stop()
 		conn := &countingConn{}
 		dial := func(context.Context, string) (_ net.Conn, err error) {
-			conn.Conn, err = l.Dial()
+			conn.Conn, err = l.Dial(t.Context())
 			return conn, err
 		}
 		cc, err := grpc.NewClient("passthrough:///s", grpc.WithContextDialer(dial), grpc.WithTransportCredentials(insecure.NewCredentials()))
