@@ -135,6 +135,13 @@ class ResponseTest(unittest.TestCase):
             for data in [plain, CHUNKED + size + b"\r\n{}\r\n0\r\n\r\n"]:
                 self.assertIsNone(Peer().respond(split(rng, data)), data)
 
+    def test_repeated_lengths_must_agree(self) -> None:
+        rng = random.Random(SEED)
+        for first, second, want in [(2, 2, (200, b"{}")), (1, 2, None), (2, 1, None)]:
+            data = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\nContent-Length: %d\r\n\r\n{}" % (first, second)
+            for pieces in [[data], split(rng, data)]:
+                self.assertEqual(Peer().respond(pieces), want, pieces)
+
     def test_chunk_beyond_its_size_fails(self) -> None:
         for rng, sent in cases():
             data = CHUNKED + b"%x\r\n%sab\r\n0\r\n\r\n" % (len(sent.body) + 1, sent.body)

@@ -31,10 +31,19 @@ export class Exchange {
 
   /** Returns a header's value, in lower case. */
   header(name: string): string | undefined {
-    const at = this.head.indexOf(`\r\n${name}:`);
-    if (at < 0) return undefined;
-    const end = this.head.indexOf("\r", at + 2);
-    return this.head.slice(at + name.length + 3, end < 0 ? undefined : end).trim();
+    return this.#values(name)[0];
+  }
+
+  /** Returns the text of Content-Length. Throws if it is repeated with another value. */
+  length(): string | undefined {
+    const [first, ...others] = this.#values("content-length");
+    if (others.some((other) => other !== first)) throw new Error("the response has conflicting lengths");
+    return first;
+  }
+
+  #values(name: string): string[] {
+    const following = this.head.split(`\r\n${name}:`).slice(1);
+    return following.map((text) => text.split("\r", 1)[0]!.trim());
   }
 
   text(): string {
@@ -158,7 +167,7 @@ export class Connection {
       exchange.status = sizeOf(exchange.head.slice(9, 12), 10);
     } while (exchange.status < 200); // interim responses have no body
     const hasBody = exchange.status !== 204 && exchange.status !== 304;
-    const length = hasBody ? exchange.header("content-length") : "0";
+    const length = hasBody ? exchange.length() : "0";
     if (hasBody && exchange.header("transfer-encoding") === "chunked") {
       yield* this.#passChunks(exchange);
     } else if (length !== undefined) {

@@ -146,6 +146,17 @@ test("a malformed length fails", () => {
   }
 });
 
+test("repeated lengths must agree", () => {
+  const draw = new Draw();
+  const respond = (first, second) => {
+    const data = `HTTP/1.1 200 OK\r\nContent-Length: ${first}\r\nContent-Length: ${second}\r\n\r\n{}`;
+    return new Peer().respond(draw.pieces(data));
+  };
+  assert.deepEqual(respond(2, 2), { status: 200, body: "{}" });
+  assert.equal(respond(1, 2), "error");
+  assert.equal(respond(2, 1), "error");
+});
+
 test("a chunk beyond its size fails", () => {
   forDrawnResponses((draw) => {
     const text = draw.text();

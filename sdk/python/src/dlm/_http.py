@@ -188,7 +188,7 @@ class Connection(asyncio.BufferedProtocol):
                 raise OSError("the response is not HTTP")
             head = yield from self._until(b"\r\n\r\n")
             status = _size(head[9:12], 10)
-        headers = dict(_HEADER.findall(head.lower()))
+        headers = _headers(head)
         length = _size(headers.get("content-length", "0"), 10)
         exchange.begin(status, headers)
         if status in (204, 304):
@@ -228,10 +228,20 @@ class Connection(asyncio.BufferedProtocol):
             exchange.take(piece)
 
 
+def _headers(head: str) -> dict[str, str]:
+    """Returns the headers that the client uses. Different lengths become a list, which is no valid length."""
+    found = _HEADER.findall(head.lower())
+    headers = dict(found)
+    lengths = {value for name, value in found if name == "content-length"}
+    if len(lengths) > 1:
+        headers["content-length"] = ", ".join(sorted(lengths))
+    return headers
+
+
 @functools.lru_cache(16)  # the heads of one second differ in little but the length
 def _plain_head(head: str) -> tuple[Mapping[str, str], int]:
     """Returns the headers, and the length if it is that of a success which keeps the connection, or -1."""
-    headers = dict(_HEADER.findall(head.lower()))
+    headers = _headers(head)
     length = headers.get("content-length", "")
     special = "transfer-encoding" in headers or headers.get("connection") == "close"
     if special or not head.startswith("HTTP/1.1 200 ") or not re.fullmatch("[1-9][0-9]{0,6}", length):
