@@ -90,13 +90,14 @@ func (c *fullDiskChecker) checkRefusal(s observe.Server, a *dlmv1.Answer) {
 	}
 }
 
-// hadSpaceFor returns how long a server has been able to notice that its disk has space.
+// hadSpaceFor returns how long a server has been able to notice that its disk has space. That takes a
+// running process, and a disk that completes its tasks.
 func (c *fullDiskChecker) hadSpaceFor(s observe.Server) time.Duration {
 	disk := s.DiskState()
 	if disk.Limited {
 		return 0
 	}
-	return c.Now() - max(disk.LimitedUntil, s.LastStallEnd())
+	return c.Now() - max(disk.LimitedUntil, disk.HungUntil, s.LastStallEnd())
 }
 
 // othersHadSpaceFor returns the least hadSpaceFor among the other servers whose disks were ever full.

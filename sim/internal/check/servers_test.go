@@ -120,6 +120,13 @@ func TestSuiteRejectsWrongUseOfSpace(t *testing.T) {
 			s.wait(2 * spaceNoticedWithin)
 			refuse(s, &dlmv1.Answer{})
 		}},
+		{"there was enough for 20s", func(s *scene) {
+			s.servers[0].disk.HungUntil = s.Now() + 4*spaceNoticedWithin
+			s.wait(3 * spaceNoticedWithin)
+			refuse(s, &dlmv1.Answer{}) // excused
+			s.wait(3 * spaceNoticedWithin)
+			refuse(s, &dlmv1.Answer{})
+		}},
 		{"there was enough for", func(s *scene) {
 			op := &dlmv1.Request_Append{Append: &dlmv1.Append{}}
 			s.On.NaiveRequestSent.Publish(&dlmv1.Request{Session: 1, Sequence: 1, Op: op})
