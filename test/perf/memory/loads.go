@@ -20,7 +20,7 @@ const maxBody = 6 << 20
 // load is what each of the connections does.
 type load struct {
 	name  string
-	reads bool // it needs the large lock and the large file
+	reads bool // it needs the large lock, file and pools
 	send  func(ctx context.Context, t *target, connection int) error
 }
 
@@ -34,7 +34,7 @@ type target struct {
 }
 
 // prepare creates what the loads need. With reads, that includes the lock "large", whose holders fill
-// a response, and the file "large".
+// a response, the file "large", and the large pools.
 func prepare(ctx context.Context, c *client.Client, address string, reads bool) (*target, error) {
 	if err := c.SetLimits(ctx, &dlmv1.Limits{AppendBytes: dlmv1.MaxAppendBytes}); err != nil {
 		return nil, err
@@ -45,6 +45,9 @@ func prepare(ctx context.Context, c *client.Client, address string, reads bool) 
 	}
 	if err := t.acquireOverHTTP(ctx); err != nil || !reads {
 		return t, err
+	}
+	if err := preparePools(ctx, c); err != nil {
+		return nil, err
 	}
 	s, err := c.OpenSession(ctx)
 	if err != nil {
@@ -81,16 +84,19 @@ func httpLoads() (all []load) {
 	}
 	for _, route := range [][2]string{
 		{"locks/a/acquire", "value"},
+		{"locks/a/acquire", "selector"},
 		{"locks/a/renew", "value"},
 		{"locks/a/release", "end"},
 		{"locks/a/check", "token"},
 		{"locks/a/revoke", "why"},
 		{"pools/a/set", "by"},
+		{"pools/a/apply", "by"},
 		{"pools/a/disable", "why"},
 		{"pools/a/enable", "by"},
 		{"pools/a/remove", "by"},
 		{"sessions", "label"},
 		{"sessions/renew", "session"},
+		{"sessions/holds", "session"},
 		{"sessions/close", "session"},
 		{"sessions/1/revoke", "why"},
 		{"batch/poll", "mailbox"},
@@ -99,6 +105,9 @@ func httpLoads() (all []load) {
 		add("/v1/"+route[0], "long "+route[1], `{"`+route[1]+`":"`, "x", `"}`)
 	}
 	add("/v1/locks/a/acquire", "many locks", `{"also":[`, `"",`, `""]}`)
+	add("/v1/pools/a/apply", "many slots", `{"inventory":[`, "{},", "{}]}")
+	add("/v1/pools/a/apply", "many attributes", `{"inventory":[{"name":"a","attributes":{`, `"a":"",`, `"a":""}}]}`)
+	add("/v1/pools/a/disable", "many names", `{"names":[`, `"",`, `""]}`)
 	add("/v1/batch", "many requests", `{"client":"0123456789abcdef","requests":[`, "{},", "{}]}")
 	holds := `{"holds":[` + strings.Repeat(`{"token":1},`, dlmv1.MaxCloseHolds-1) + `{"token":1}]},`
 	add("/v1/batch", "many holds", `{"client":"0123456789abcdef","requests":[`, holds, "{}]}")
@@ -108,7 +117,7 @@ func httpLoads() (all []load) {
 		start := fmt.Sprintf(`{"session":%q,"lock":"http","token":%d,"base64":"`, t.handle, t.httpToken)
 		return t.request(ctx, http.MethodPost, "/v1/files/f/append", http.StatusOK, start, base64, `"}`)
 	}})
-	for _, path := range []string{"/v1/locks/large", "/v1/locks", "/v1/files/large"} {
+	for _, path := range []string{"/v1/locks/large", "/v1/locks", "/v1/files/large", "/v1/pools/pool-0", "/v1/pools"} {
 		all = append(all, load{"GET " + path, true, func(ctx context.Context, t *target, _ int) error {
 			return t.request(ctx, http.MethodGet, path, http.StatusOK)
 		}})
@@ -127,8 +136,10 @@ func protobufLoads() (all []load) {
 	}
 	const emptyItems = dlmv1.MaxMessageBytes / 2
 	manyHolds := &dlmv1.Request{Op: &dlmv1.Request_Close{Close: withEmptyItems(&dlmv1.Close{}, 2, emptyItems)}}
+	manySlots := &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: withEmptyItems(&dlmv1.ChangePool{}, 8, emptyItems)}}
 	manyRequests := withEmptyItems(&dlmv1.ClientFrame{}, 1, emptyItems)
 	getLock := &dlmv1.Read{Op: &dlmv1.Read_GetLock{GetLock: &dlmv1.GetLock{Lock: "large"}}}
+	listPools := &dlmv1.Read{Op: &dlmv1.Read_ListPools{ListPools: &dlmv1.ListPools{}}}
 	readFile := &dlmv1.Read{Op: &dlmv1.Read_ReadFile{ReadFile: &dlmv1.ReadFile{File: "large", Bytes: 256 << 10}}}
 
 	all = []load{
@@ -138,7 +149,11 @@ func protobufLoads() (all []load) {
 		{"gRPC Call: many holds", false, func(ctx context.Context, t *target, _ int) error {
 			return t.call(ctx, manyHolds, dlmv1.Reason_REASON_INVALID)
 		}},
+		{"gRPC Call: many slots", false, func(ctx context.Context, t *target, _ int) error {
+			return t.call(ctx, manySlots, dlmv1.Reason_REASON_INVALID)
+		}},
 		{"gRPC Query: large lock", true, func(ctx context.Context, t *target, _ int) error { return t.query(ctx, getLock) }},
+		{"gRPC Query: large pools", true, func(ctx context.Context, t *target, _ int) error { return t.query(ctx, listPools) }},
 	}
 	for _, over := range []transport{{"gRPC Stream", dialGRPCStream}, {"raw TCP", dialRaw}} {
 		add := func(what string, reads bool, want dlmv1.Reason, frame func(*target, int) *dlmv1.ClientFrame) {
@@ -155,6 +170,7 @@ func protobufLoads() (all []load) {
 		add("many holds", false, dlmv1.Reason_REASON_INVALID, always(&dlmv1.ClientFrame{Requests: []*dlmv1.Request{manyHolds}}))
 		add("many requests", false, dlmv1.Reason_REASON_INVALID, always(manyRequests))
 		add("large lock", true, dlmv1.Reason_REASON_OK, always(&dlmv1.ClientFrame{Reads: []*dlmv1.Read{getLock}}))
+		add("large pools", true, dlmv1.Reason_REASON_OK, always(&dlmv1.ClientFrame{Reads: []*dlmv1.Read{listPools}}))
 		add("file reads", true, dlmv1.Reason_REASON_OK, always(&dlmv1.ClientFrame{Reads: slices.Repeat([]*dlmv1.Read{readFile}, 32)}))
 	}
 	return all
