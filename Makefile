@@ -383,7 +383,7 @@ overload: build ## measure: test a server at twice its capacity: throughput, ren
 	@bin/tools/overload -server bin/server
 
 .PHONY: memory
-memory: build ## measure: measure peak memory with the largest request of each route from 200 connections: FLAGS=-members=3 (five minutes)
+memory: build ## measure: measure peak memory with the largest request of each route from 200 connections: FLAGS=-members=3 (nine minutes)
 	@mkdir -p bin/tools && $(GO) build -o bin/tools/memory ./test/perf/memory
 	@bin/tools/memory -server bin/server $(FLAGS)
 
