@@ -11,8 +11,9 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// roundTrip moves three members from one build to another and back, one by one and with
-// --compatible-with. Each build's dlm holds a lock throughout, and the other's waits for it.
+// roundTrip moves three members from one build to another and back, one by one. Unless release is
+// empty, they get it as --compatible-with. Each build's dlm holds a lock throughout, and the other's
+// waits for it.
 func roundTrip(t *testing.T, release, first, second string) {
 	c := newMigration(t, release, first)
 	c.contend("first", first, second)
@@ -58,7 +59,10 @@ func newMigration(t *testing.T, release, programs string) *migration {
 }
 
 func (c *migration) start(member int) rig.Serving {
-	c.flags = []string{"--admin", c.admins[member], "--snapshot-bytes", strconv.Itoa(snapshotBytes), "--compatible-with", c.release}
+	c.flags = []string{"--admin", c.admins[member], "--snapshot-bytes", strconv.Itoa(snapshotBytes)}
+	if c.release != "" {
+		c.flags = append(c.flags, "--compatible-with", c.release)
+	}
 	c.ok(c.Start(member))
 	serving, err := c.Server(member).Ready(c.t.Context())
 	c.ok(err)
