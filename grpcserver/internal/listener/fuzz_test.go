@@ -124,7 +124,7 @@ func (d *detector) serve(raw *recording) {
 	}, d)
 	c := &Conn{Conn: raw, mux: m}
 	m.track(c)
-	_, info, err := m.ServerHandshake(c)
+	_, info, err := m.ServerHandshake(accepted{c})
 	if err == nil && info.(callerInfo).refused == nil {
 		d.note("grpc", c)
 	}

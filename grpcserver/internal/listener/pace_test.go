@@ -72,7 +72,7 @@ func (p pacedPort) dial(adjust func(*tls.Config)) *tls.Conn {
 	c := &Conn{Conn: far, mux: p.Mux}
 	p.track(c)
 	_ = c.SetDeadline(time.Now().Add(ConnectTimeout)) // as gRPC does
-	go func() { _, _, _ = p.ServerHandshake(c) }()
+	go func() { _, _, _ = p.ServerHandshake(accepted{c}) }()
 	config := p.config.Certificates.Now().ClientConfig("localhost")
 	if adjust != nil {
 		adjust(config)
