@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"hash/crc32"
 	"math"
 	"slices"
 	"time"
@@ -74,9 +75,30 @@ func (n *Node) history(m *raftpb.Message) *dlmv1.PeerHistory {
 		return nil
 	}
 	own := n.ownVote()
-	return &dlmv1.PeerHistory{
-		Index: n.core.Index(), Stamp: n.core.Now(), Restarted: own.Restarted, WallMillis: own.WallMillis,
+	h := &dlmv1.PeerHistory{
+		Index: n.core.Index(), Stamp: n.core.Now(), LastToken: n.core.LastToken(),
+		Restarted: own.Restarted, WallMillis: own.WallMillis,
 	}
+	if e := n.storedEntry(h.GetIndex()); e != nil {
+		h.Checksum = checksumOf(e)
+	}
+	return h
+}
+
+// storedEntry returns a durable entry, or nil if it is compacted or beyond the log.
+func (n *Node) storedEntry(index uint64) *raftpb.Entry {
+	if stored, _ := n.storage.LastIndex(); index > stored { // MemoryStorage has no errors
+		return nil
+	}
+	entries, err := n.storage.Entries(index, index+1, math.MaxUint64)
+	if err != nil {
+		return nil
+	}
+	return entries[0]
+}
+
+func checksumOf(e *raftpb.Entry) uint32 {
+	return crc32.Checksum(e.GetData(), crc32.MakeTable(crc32.Castagnoli))
 }
 
 func (n *Node) ownVote() rollback.Vote {
@@ -92,14 +114,14 @@ func (n *Node) ownVote() rollback.Vote {
 func (n *Node) mayStep(m *raftpb.Message, h *dlmv1.PeerHistory) bool {
 	switch m.GetType() {
 	case raftpb.MessageType_MsgPreVoteResp:
-		return m.GetReject() || !n.lacksBatch(h)
+		return m.GetReject() || !n.behindVoter(h)
 	case raftpb.MessageType_MsgVoteResp:
 		if m.GetReject() {
 			return true
 		}
 		vote := rollback.Vote{Voter: m.GetFrom(), Restarted: h.GetRestarted(), WallMillis: h.GetWallMillis()}
 		n.rollback.election.Add(m.GetTerm(), vote)
-		return !n.lacksBatch(h)
+		return !n.behindVoter(h)
 	case raftpb.MessageType_MsgAppResp:
 		return n.mayStepAck(m, h)
 	}
@@ -136,19 +158,27 @@ func (n *Node) leaderTerm() uint64 {
 	return 0
 }
 
-// lacksBatch reports whether the log lacks a batch that another member has applied. It compares stamps,
-// because a cluster that was rolled back uses the same terms again.
+// lacksBatch reports whether the log lacks a batch that another member has applied. It compares the
+// contents, because a cluster that was rolled back uses the same terms again, and resumes from the same
+// stamp.
 func (n *Node) lacksBatch(h *dlmv1.PeerHistory) bool {
-	index := h.GetIndex()
-	if stored, _ := n.storage.LastIndex(); index > stored { // MemoryStorage has no errors
-		return index > n.log.last
+	e := n.storedEntry(h.GetIndex())
+	if e == nil { // a member whose entry is compacted here will be sent a snapshot
+		return h.GetIndex() > n.log.last
 	}
-	entries, err := n.storage.Entries(index, index+1, math.MaxUint64)
-	if err != nil {
-		return false // it is compacted, so that member will be sent a snapshot
+	if sum := h.GetChecksum(); sum != 0 {
+		return sum != checksumOf(e)
 	}
-	b, err := parseEntry(entries[0])
+	b, err := parseEntry(e)
 	return err == nil && b.GetStamp() != h.GetStamp()
+}
+
+// behindVoter is lacksBatch for a candidate, whose snapshot would overwrite the voter's history. A
+// compacted entry cannot be compared, but the token counter never falls within one history, and
+// jumps to the wall clock after a rollback.
+func (n *Node) behindVoter(h *dlmv1.PeerHistory) bool {
+	counterFell := h.GetIndex() <= n.core.Index() && h.GetLastToken() > n.core.LastToken()
+	return counterFell || n.lacksBatch(h)
 }
 
 // rejectExcluded reports whether to drop a message because this leader has excluded its sender. If

@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -20,12 +21,15 @@ type datedGroup struct {
 }
 
 func newDatedGroup(t *testing.T, size int, version uint64) *datedGroup {
+	return newDatedGroupWith(t, size, replica.Config{BatchVersion: version, OldestVersion: version})
+}
+
+func newDatedGroupWith(t *testing.T, size int, cfg replica.Config) *datedGroup {
 	g := &datedGroup{group: &group{}}
-	g.group = newGroup(t, size, replica.Config{
-		BatchVersion: version, OldestVersion: version, StartChance: 1,
-		WallMillis:      func() int64 { return 1_800_000_000_000 + g.now.Milliseconds() },
-		ObserveRollback: func(err error) { g.reports = append(g.reports, err) },
-	})
+	cfg.StartChance = 1
+	cfg.WallMillis = func() int64 { return 1_800_000_000_000 + g.now.Milliseconds() }
+	cfg.ObserveRollback = func(err error) { g.reports = append(g.reports, err) }
+	g.group = newGroup(t, size, cfg)
 	return g
 }
 
@@ -34,7 +38,6 @@ func (g *datedGroup) grant() (session, token uint64) {
 	g.t.Helper()
 	leader := g.leader()
 	g.conns++
-	g.now += time.Duration(g.conns) // as with real clocks, two histories do not share their stamps
 	session = g.open(leader, g.conns, byte(g.conns))
 	token = g.call(leader, g.conns, acquire(session, 1, string(rune('A'+g.conns)))).GetToken()
 	g.advance(100 * time.Millisecond)
@@ -49,6 +52,15 @@ func (g *datedGroup) copyOf(id uint64) *simdisk.Disk {
 func (g *datedGroup) revert(id uint64, disk *simdisk.Disk) {
 	g.member(id).disk = disk
 	g.crash(id)
+}
+
+// replaceLeader cuts the leader off until the others have granted a lock.
+func (g *datedGroup) replaceLeader() {
+	leader := g.leader()
+	g.cut[leader] = true
+	g.grant()
+	g.cut[leader] = false
+	g.advance(2 * time.Second)
 }
 
 func TestTokensAndSessionsSurviveARollback(t *testing.T) {
@@ -117,11 +129,7 @@ func revertWithNewerCopy(t *testing.T, elections, grants int) *datedGroup {
 	g.grant()
 	copies := []*simdisk.Disk{g.copyOf(2), g.copyOf(3)}
 	for range elections {
-		leader := g.leader()
-		g.cut[leader] = true
-		g.grant()
-		g.cut[leader] = false
-		g.advance(2 * time.Second)
+		g.replaceLeader()
 	}
 	for range 5 {
 		g.grant()
@@ -140,22 +148,80 @@ func revertWithNewerCopy(t *testing.T, elections, grants int) *datedGroup {
 func TestNewerCopyIsStopped(t *testing.T) {
 	for elections := range 4 { // its term is lower than the new leader's, the same, or higher
 		for _, grants := range []int{1, 20} { // its log is longer, or shorter
-			g := revertWithNewerCopy(t, elections, grants)
-			g.restart(1)
-			for range 300 {
-				g.advance(10 * time.Millisecond)
-				if g.member(2).node.Leader() == 1 {
-					t.Fatalf("%d elections, %d grants: the newer copy was elected", elections, grants)
-				}
-			}
-			if err := g.member(1).err; !errors.Is(err, replica.ErrRolledBack) || len(g.reports) != 1 {
-				t.Errorf("%d elections, %d grants: it ends with %v, and the leader reports %v", elections, grants, err, g.reports)
-			}
-			if err := errors.Join(g.member(2).err, g.member(3).err); err != nil {
-				t.Errorf("%d elections, %d grants: %v", elections, grants, err)
-			}
+			t.Run(fmt.Sprintf("%d elections, %d grants", elections, grants), func(t *testing.T) {
+				revertWithNewerCopy(t, elections, grants).wantNewerCopyStopped()
+			})
 		}
 	}
+}
+
+// wantNewerCopyStopped starts member 1, which has entries that the others have lost.
+func (g *datedGroup) wantNewerCopyStopped() {
+	g.t.Helper()
+	g.restart(1)
+	for range 300 {
+		g.advance(10 * time.Millisecond)
+		if g.member(2).node.Leader() == 1 {
+			g.t.Fatal("the newer copy was elected")
+		}
+	}
+	if err := g.member(1).err; !errors.Is(err, replica.ErrRolledBack) || len(g.reports) != 1 {
+		g.t.Errorf("it ends with %v, and the leader reports %v", err, g.reports)
+	}
+	if err := errors.Join(g.member(2).err, g.member(3).err); err != nil {
+		g.t.Error(err)
+	}
+}
+
+// twinHistories returns a function that stops member 1, and restarts the others from the same
+// copies each time. The same steps then give entries with the same indexes, terms and stamps.
+func (g *datedGroup) twinHistories() (begin func()) {
+	g.grant()
+	g.advance(2 * time.Second)
+	copies := []*simdisk.Disk{g.copyOf(2), g.copyOf(3)}
+	return func() {
+		g.crash(1)
+		g.now = g.now.Truncate(time.Minute) + time.Minute
+		for i, disk := range copies {
+			g.revert(uint64(i+2), disk.Clone(rand.NewPCG(1, 2)))
+			g.restart(uint64(i + 2))
+		}
+		g.leader()
+	}
+}
+
+func TestNewerCopyWithTheSameStampsIsStopped(t *testing.T) {
+	for _, elections := range []int{0, 3} { // it follows the leader, or deposes it
+		t.Run(fmt.Sprint(elections, " elections"), func(t *testing.T) {
+			g := newDatedGroup(t, 3, core.NewestVersion)
+			begin := g.twinHistories()
+			begin()
+			g.grant()
+			g.restart(1)
+			g.advance(2 * time.Second)
+			for range elections {
+				g.replaceLeader()
+			}
+			begin()
+			g.grant()
+			g.wantNewerCopyStopped()
+		})
+	}
+}
+
+// Its log no longer has the entry that the voters have applied last.
+func TestNewerCopyWithALaterSnapshotIsStopped(t *testing.T) {
+	g := newDatedGroupWith(t, 3, replica.Config{SnapshotBytes: 4 << 10})
+	begin := g.twinHistories()
+	for range 3 {
+		g.replaceLeader()
+	}
+	for range 100 {
+		g.grant()
+	}
+	begin()
+	g.grant()
+	g.wantNewerCopyStopped()
 }
 
 // A member of release 0.3 sends no history, so only its acknowledgement gives it away.

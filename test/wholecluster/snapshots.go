@@ -25,8 +25,7 @@ const lastPlausibleYear = 2099
 // snapshotPlanOf returns the snapshot plan of a seed.
 func snapshotPlanOf(seed int) plan { return example(drawSnapshotPlan, seed) }
 
-// drawSnapshotPlan draws rollbacks of all machines, and wrong wall clocks between them. The servers
-// take no snapshots of their own, which would repair a newer copy instead of fencing it.
+// drawSnapshotPlan draws rollbacks of all machines, and wrong wall clocks between them.
 func drawSnapshotPlan(t *rapid.T) plan {
 	p := plan{rtt: oneOf(t, ms/5, 2*ms, 20*ms, 150*ms), names: oneOf(t, false, true), uptime: 10 * time.Minute}
 	size := oneOf(t, 1, 3, 3, 5)
@@ -46,6 +45,7 @@ func drawSnapshotPlan(t *rapid.T) plan {
 	}
 	// Clocks that are plausible and ahead on a quorum end the protection, so no rollback follows.
 	p.steps = append(p.steps, step{action: actSetClocks, variant: allClocks, years: oneOf(t, 50, 99)})
+	p.snapshotBytes = oneOf[uint64](t, 0, 0, 16<<10)
 	return p
 }
 
@@ -101,6 +101,11 @@ func (w *world) revertAll(s step) {
 		w.forceElection()
 	}
 	w.takeLeases(w.fleet, 5)
+	if s.variant != "" && w.plan.snapshotBytes != 0 {
+		// The newest copy compacts its log beyond the entries that the others will write. If they
+		// overtook it, their snapshot would repair it instead.
+		w.takeLeases(w.fleet, 100)
+	}
 	if s.variant != "" {
 		w.pause(time.Second + 4*w.plan.rtt)
 		copies[late] = w.copyDir(late.dir, rolledBack)

@@ -701,7 +701,12 @@ type PeerHistory struct {
 	// Since it started, the sender has applied no batch of a leader that it follows.
 	Restarted bool `protobuf:"varint,3,opt,name=restarted,proto3" json:"restarted,omitempty"`
 	// The sender's wall clock, in milliseconds since 1970.
-	WallMillis    int64 `protobuf:"varint,4,opt,name=wall_millis,json=wallMillis,proto3" json:"wall_millis,omitempty"`
+	WallMillis int64 `protobuf:"varint,4,opt,name=wall_millis,json=wallMillis,proto3" json:"wall_millis,omitempty"`
+	// The CRC-32C of that batch's entry data. 0 = unknown: the sender has compacted the entry, or runs
+	// a release before 0.10.
+	Checksum uint32 `protobuf:"varint,5,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	// The sender's token counter after that batch. 0 before release 0.10.
+	LastToken     uint64 `protobuf:"varint,6,opt,name=last_token,json=lastToken,proto3" json:"last_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -760,6 +765,20 @@ func (x *PeerHistory) GetRestarted() bool {
 func (x *PeerHistory) GetWallMillis() int64 {
 	if x != nil {
 		return x.WallMillis
+	}
+	return 0
+}
+
+func (x *PeerHistory) GetChecksum() uint32 {
+	if x != nil {
+		return x.Checksum
+	}
+	return 0
+}
+
+func (x *PeerHistory) GetLastToken() uint64 {
+	if x != nil {
+		return x.LastToken
 	}
 	return 0
 }
@@ -1688,13 +1707,16 @@ const file_dlm_v1_peer_proto_rawDesc = "" +
 	"\tduplicate\x18\x11 \x01(\bR\tduplicate\"9\n" +
 	"\rPeerCommitted\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"x\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"\xb3\x01\n" +
 	"\vPeerHistory\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x04R\x05stamp\x12\x1c\n" +
 	"\trestarted\x18\x03 \x01(\bR\trestarted\x12\x1f\n" +
 	"\vwall_millis\x18\x04 \x01(\x03R\n" +
-	"wallMillis\"@\n" +
+	"wallMillis\x12\x1a\n" +
+	"\bchecksum\x18\x05 \x01(\rR\bchecksum\x12\x1d\n" +
+	"\n" +
+	"last_token\x18\x06 \x01(\x04R\tlastToken\"@\n" +
 	"\tPeerStale\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x04R\x05start\x12\x1d\n" +
 	"\n" +
