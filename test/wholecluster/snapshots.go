@@ -60,6 +60,7 @@ func (w *world) setClocks(s step) {
 	w.settle()
 	wrong := w.fleet
 	if s.variant == oneClock {
+		w.pause(time.Until(w.healed)) // without every voter, the leader cannot tell which clock is wrong
 		wrong = []*machine{w.pick(s.machine)}
 	}
 	followed := 0
