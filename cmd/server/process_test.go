@@ -23,6 +23,9 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProcess) != "" {
 		main()
 	}
+	// Only the end of the process ends a recovery that run has given up. It would still log, and
+	// keep its directory locked.
+	recoveryPatience = time.Hour
 	os.Exit(m.Run())
 }
 
