@@ -44,6 +44,7 @@ func (t *numbers) currentEpoch() uint64 {
 
 type numbering struct {
 	last   uint64
+	logged uint64 // the highest number that the lock table is known to have seen
 	unsent uint64 // the number offered last, until a request brings it back
 	window uint64 // of the session
 	used   time.Duration
@@ -61,10 +62,47 @@ func (t *numbers) next(ctx context.Context, h *Handler, s session) (n, books uin
 	return t.draw(ctx, h, s, true)
 }
 
-// offer returns a number for a later request of the caller.
+// offer returns a number for a later request of the caller. If a later leader could offer it again, a
+// keep-alive first takes the lock table past it. A revoked session refuses that, but can only be closed.
 func (t *numbers) offer(ctx context.Context, h *Handler, s session) (uint64, error) {
+	epoch := t.currentEpoch()
 	n, _, err := t.draw(ctx, h, s, false)
-	return n, err
+	if err != nil || !t.needsKeepAlive(s, n) {
+		return n, err
+	}
+	_, _, err = h.renew(ctx, s)
+	switch {
+	case err != nil && failureOf(err).status != http.StatusGone:
+		return 0, err
+	case t.currentEpoch() != epoch: // the keep-alive may have had a lower number
+		return 0, leadershipLost()
+	}
+	return n, nil
+}
+
+func leadershipLost() error {
+	return &failure{status: http.StatusServiceUnavailable, Reason: "not_leader", Message: "this server is no longer the leader"}
+}
+
+// minGuardedWindow is the smallest window in which ask skips a caller's next number. In a smaller one,
+// every offer would need a keep-alive, which would soon discard the results that callers may repeat.
+const minGuardedWindow = 32
+
+// needsKeepAlive reports whether n is beyond the numbers that a later leader is certain to skip.
+func (t *numbers) needsKeepAlive(s session, n uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x := t.of[s.id]
+	return x == nil || x.window >= minGuardedWindow && n > x.logged+skipOf(x.window)
+}
+
+// noteLogged records that the lock table has seen a request with the number n.
+func (t *numbers) noteLogged(s session, n uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if x := t.of[s.id]; x != nil {
+		x.logged, x.last = max(x.logged, n), max(x.last, n)
+	}
 }
 
 func (t *numbers) draw(ctx context.Context, h *Handler, s session, internal bool) (n, books uint64, err error) {
@@ -119,16 +157,17 @@ func (t *numbers) ask(ctx context.Context, h *Handler, s session) (next uint64, 
 		}
 	}
 	// An earlier leader or process may have offered numbers that the lock table has not seen yet.
-	skip := min(maxSkipped, a.GetLimit()/16)
-	recorded := t.record(s, a, skip, epoch, h.Clock())
+	recorded := t.record(s, a, skipOf(a.GetLimit()), epoch, h.Clock())
 	if !recorded {
-		return 0, &failure{status: http.StatusServiceUnavailable, Reason: "not_leader", Message: "this server is no longer the leader"}
+		return 0, leadershipLost()
 	}
 	return a.GetNextSequence(), nil
 }
 
 // maxSkipped bounds the numbers that ask skips.
 const maxSkipped = 32
+
+func skipOf(window uint64) uint64 { return min(maxSkipped, window/16) }
 
 // record caches a session's numbering from the answer to an Open or an Attach. Numbering continues
 // skip numbers after the answer's next sequence number. It never goes back, because a number that
@@ -154,6 +193,7 @@ func (t *numbers) record(s session, a *dlmv1.Answer, skip, epoch uint64, now tim
 		t.of[s.id] = x
 	}
 	x.last = max(x.last, a.GetNextSequence()-1+skip)
+	x.logged = max(x.logged, a.GetNextSequence()-1)
 	x.window, x.used = a.GetLimit(), now
 	return true
 }

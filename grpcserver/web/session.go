@@ -189,6 +189,9 @@ func (h *Handler) sendAs(ctx context.Context, s session, r *dlmv1.Request, n uin
 	r.Session, r.Instance, r.Sequence = s.id, s.instance, n
 	began := h.Clock()
 	a, err := h.Calls.Call(ctx, r)
+	if err == nil {
+		h.numbers.noteLogged(s, n)
+	}
 	return a, mark{began, a.GetStamp()}, err
 }
 

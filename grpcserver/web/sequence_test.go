@@ -1,0 +1,80 @@
+package web
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	dlmv1 "dlm/api/dlm/v1"
+	_ "dlm/test/kit/seeded"
+)
+
+// numberedTable is a lock table that knows only the highest sequence number of one session.
+type numberedTable struct {
+	deaf
+	window, highest uint64
+}
+
+func (n *numberedTable) Call(_ context.Context, r *dlmv1.Request) (*dlmv1.Answer, error) {
+	n.calls++
+	n.highest = max(n.highest, r.GetSequence())
+	return &dlmv1.Answer{NextSequence: n.highest + 1, Limit: n.window}, nil
+}
+
+func (n *numberedTable) handler() *Handler {
+	return New(Options{Calls: n, Clock: func() time.Duration { return 0 }})
+}
+
+// A leader may answer only repeats, which log no number, before the next one takes over.
+func TestNoNumberIsOfferedTwice(t *testing.T) {
+	ctx, s := t.Context(), session{id: 1}
+	rapid.Check(t, func(t *rapid.T) {
+		table := &numberedTable{window: rapid.SampledFrom([]uint64{32, 64, 1024}).Draw(t, "window")}
+		h, offered := table.handler(), map[uint64]bool{}
+		t.Repeat(map[string]func(*rapid.T){
+			"change the leader": func(*rapid.T) { h.Forget() },
+			"renew":             func(*rapid.T) { _, _, _ = h.renew(ctx, s) },
+			"offer": func(t *rapid.T) {
+				n, err := h.numbers.offer(ctx, h, s)
+				if err != nil || offered[n] {
+					t.Fatalf("%d is offered again, or not at all: %v", n, err)
+				}
+				offered[n] = true
+			},
+		})
+	})
+}
+
+func TestOfferAfterALoggedRequestCostsNoCall(t *testing.T) {
+	table, s := &numberedTable{window: 1024}, session{id: 1}
+	h := table.handler()
+	const requests = 100
+	for range requests {
+		n, err := h.numbers.offer(t.Context(), h, s)
+		if err == nil {
+			_, err = h.sendOnce(t.Context(), s, releaseOf("l", 1, 0), number(n))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := requests + 2; table.calls != want { // the first offer takes an attach and a keep-alive
+		t.Errorf("%d calls, want %d", table.calls, want)
+	}
+}
+
+// A keep-alive would discard the result that the response reports.
+func TestOfferInASmallWindow(t *testing.T) {
+	table, s := &numberedTable{window: 4}, session{id: 1}
+	h := table.handler()
+	earlier, _ := h.numbers.offer(t.Context(), h, s)
+	h.Forget()
+	_, _ = h.numbers.ask(t.Context(), h, s)
+	_, _ = h.sendOnce(t.Context(), s, releaseOf("l", 1, 0), number(earlier))
+	n, err := h.numbers.offer(t.Context(), h, s)
+	if err != nil || n <= earlier || table.highest != earlier {
+		t.Errorf("after %d, it offers %d (%v), and has logged %d", earlier, n, err, table.highest)
+	}
+}
