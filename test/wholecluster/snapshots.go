@@ -14,10 +14,15 @@ const (
 
 	newestLast    variant = "of which the newest boots last" // actRevertAll
 	newestElected variant = "of which the newest has seen more elections and boots last"
+	newestFirst   variant = "of which the newest boots with the first quorum"
+	electedFirst  variant = "of which the newest has seen more elections and boots with the first quorum"
 
 	oneClock  variant = "on one machine" // actSetClocks
 	allClocks variant = "on every machine"
 )
+
+// inAdvisedOrder has the variants in which the operator starts the copies as the manual advises.
+var inAdvisedOrder = map[variant]variant{newestLast: newestFirst, newestElected: electedFirst}
 
 // lastPlausibleYear is the last year in which a server believes its clock.
 const lastPlausibleYear = 2099
@@ -46,6 +51,11 @@ func drawSnapshotPlan(t *rapid.T) plan {
 	// Clocks that are plausible and ahead on a quorum end the protection, so no rollback follows.
 	p.steps = append(p.steps, step{action: actSetClocks, variant: allClocks, years: oneOf(t, 50, 99)})
 	p.snapshotBytes = oneOf[uint64](t, 0, 0, 16<<10)
+	for i, s := range p.steps {
+		if advised, found := inAdvisedOrder[s.variant]; found {
+			p.steps[i].variant = oneOf(t, s.variant, s.variant, advised)
+		}
+	}
 	return p
 }
 
@@ -86,31 +96,12 @@ func (w *world) setClocks(s step) {
 
 // revertAll copies the machines while they run, and later restarts them all from the copies. The
 // grants in between are lost, but their tokens stay used. A copy that is newer than the others and
-// comes too late has entries that the cluster has lost, so it must be fenced.
+// comes too late has entries that the cluster has lost, so it must be fenced. If the first quorum
+// needs it, the cluster keeps those entries, and no member may be fenced.
 func (w *world) revertAll(s step) {
 	w.calm()
-	early, late := w.fleet, w.pick(s.machine)
-	if s.variant != "" {
-		early = w.others(late)
-	}
-	copies := map[*machine]*directory{}
-	for _, m := range early {
-		copies[m] = w.copyDir(m.dir, "")
-	}
-	if s.variant == newestElected {
-		w.forceElection()
-		w.forceElection()
-	}
-	w.takeLeases(w.fleet, 5)
-	if s.variant != "" && w.plan.snapshotBytes != 0 {
-		// The newest copy compacts its log beyond the entries that the others will write. If they
-		// overtook it, their snapshot would repair it instead.
-		w.takeLeases(w.fleet, 100)
-	}
-	if s.variant != "" {
-		w.pause(time.Second + 4*w.plan.rtt)
-		copies[late] = w.copyDir(late.dir, rolledBack)
-	}
+	newest := w.pick(s.machine)
+	copies := w.copyAll(s.variant, newest)
 	w.takeLeases(w.fleet, 2)
 
 	boot := w.stop(powerOff, w.fleet...)
@@ -120,16 +111,58 @@ func (w *world) revertAll(s step) {
 		m.dir = copies[m]
 	}
 	boot()
-	w.startAll(early)
-	if s.variant == "" {
+
+	older := w.others(newest)
+	switch s.variant {
+	case newestLast, newestElected:
+		newest.dir.defect = rolledBack
+		w.startAll(older)
+		w.takeLeases(older, s.grants)
+		w.start(newest, newest.flags)
+		w.awaitRefusal(newest, 3*time.Second+20*w.plan.rtt)
 		w.inject(s)
-		w.takeLeases(early, s.grants)
-		return
+	case newestFirst, electedFirst:
+		half := len(w.fleet) / 2
+		quorum := append([]*machine{newest}, older[:half]...)
+		w.startAll(quorum)
+		w.takeLeases(quorum, s.grants)
+		w.startAll(older[half:])
+		w.inject(s)
+		w.calm()
+	default:
+		w.startAll(w.fleet)
+		w.inject(s)
+		w.takeLeases(w.fleet, s.grants)
 	}
-	w.takeLeases(early, s.grants)
-	w.start(late, late.flags)
-	w.awaitRefusal(late, 3*time.Second+20*w.plan.rtt)
-	w.inject(s)
+}
+
+// copyAll copies the directories of the running machines: all at once in the plain variant, and
+// otherwise that of newest after further grants.
+func (w *world) copyAll(v variant, newest *machine) map[*machine]*directory {
+	early := w.fleet
+	if v != "" {
+		early = w.others(newest)
+	}
+	copies := map[*machine]*directory{}
+	for _, m := range early {
+		copies[m] = w.copyDir(m.dir, "")
+	}
+	if v == newestElected || v == electedFirst {
+		w.forceElection()
+		w.forceElection()
+	}
+	w.takeLeases(w.fleet, 5)
+	if v == "" {
+		return copies
+	}
+	if w.plan.snapshotBytes != 0 {
+		// The newest copy compacts its log beyond the entries that the others will write. If they
+		// overtook it, their snapshot would repair it instead.
+		w.takeLeases(w.fleet, 100)
+	}
+	w.pause(time.Second + 4*w.plan.rtt)
+	copies[newest] = w.copyDir(newest.dir, "")
+	return copies
 }
 
 // awaitRefusal requires that a server gives up its directory in time.
