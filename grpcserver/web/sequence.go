@@ -63,7 +63,8 @@ func (t *numbers) next(ctx context.Context, h *Handler, s session) (n, books uin
 }
 
 // offer returns a number for a later request of the caller. If a later leader could offer it again, a
-// keep-alive first takes the lock table past it. A revoked session refuses that, but can only be closed.
+// keep-alive first takes the lock table past it. If that is refused, as on a full disk, it is offered anyway:
+// the request has taken effect, and after any error but 503 its caller would send it under a new number.
 func (t *numbers) offer(ctx context.Context, h *Handler, s session) (uint64, error) {
 	epoch := t.currentEpoch()
 	n, _, err := t.draw(ctx, h, s, false)
@@ -72,7 +73,7 @@ func (t *numbers) offer(ctx context.Context, h *Handler, s session) (uint64, err
 	}
 	_, _, err = h.renew(ctx, s)
 	switch {
-	case err != nil && failureOf(err).status != http.StatusGone:
+	case err != nil && failureOf(err).status == http.StatusServiceUnavailable:
 		return 0, err
 	case t.currentEpoch() != epoch: // the keep-alive may have had a lower number
 		return 0, leadershipLost()

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"net/http"
 	"testing"
 	"time"
 
@@ -76,5 +77,34 @@ func TestOfferInASmallWindow(t *testing.T) {
 	n, err := h.numbers.offer(t.Context(), h, s)
 	if err != nil || n <= earlier || table.highest != earlier {
 		t.Errorf("after %d, it offers %d (%v), and has logged %d", earlier, n, err, table.highest)
+	}
+}
+
+// refusingTable fails every keep-alive with one status.
+type refusingTable struct {
+	numberedTable
+	status int
+}
+
+func (n *refusingTable) Call(ctx context.Context, r *dlmv1.Request) (*dlmv1.Answer, error) {
+	if r.GetKeepAlive() != nil {
+		return nil, &failure{status: n.status}
+	}
+	return n.numberedTable.Call(ctx, r)
+}
+
+// After any error but 503, a caller would send the request again under a new number.
+func TestRequestWithEffectFailsOnlyWith503(t *testing.T) {
+	for _, status := range []int{http.StatusGone, http.StatusInsufficientStorage, http.StatusServiceUnavailable} {
+		table := &refusingTable{numberedTable: numberedTable{window: 1024}, status: status}
+		h := New(Options{Calls: table, Clock: func() time.Duration { return 0 }})
+		n, err := h.following(t.Context(), session{id: 1}, 2)
+		if status == http.StatusServiceUnavailable {
+			if err == nil || failureOf(err).status != status {
+				t.Errorf("a keep-alive with status %d gives %v, want that status", status, err)
+			}
+		} else if err != nil || n == 0 {
+			t.Errorf("a keep-alive with status %d gives the number %d and the error %v", status, n, err)
+		}
 	}
 }
