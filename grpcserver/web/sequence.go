@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/status"
+
 	dlmv1 "dlm/api/dlm/v1"
 )
 
@@ -48,6 +50,8 @@ type numbering struct {
 	unsent uint64 // the number offered last, until a request brings it back
 	window uint64 // of the session
 	used   time.Duration
+
+	logging chan struct{} // holds a value while a keep-alive for an offer is in flight
 }
 
 const (
@@ -71,7 +75,7 @@ func (t *numbers) offer(ctx context.Context, h *Handler, s session) (uint64, err
 	if err != nil || !t.needsKeepAlive(s, n) {
 		return n, err
 	}
-	_, _, err = h.renew(ctx, s)
+	err = t.logPast(ctx, h, s, n)
 	switch {
 	case err != nil && failureOf(err).status == http.StatusServiceUnavailable:
 		return 0, err
@@ -79,6 +83,28 @@ func (t *numbers) offer(ctx context.Context, h *Handler, s session) (uint64, err
 		return 0, leadershipLost()
 	}
 	return n, nil
+}
+
+// logPast takes the lock table far enough that a later leader skips n. A session has one such keep-alive
+// in flight at a time, and the next one serves all offers that have waited for it.
+func (t *numbers) logPast(ctx context.Context, h *Handler, s session, n uint64) error {
+	t.mu.Lock()
+	x := t.of[s.id]
+	t.mu.Unlock()
+	if x == nil {
+		return leadershipLost()
+	}
+	select {
+	case x.logging <- struct{}{}:
+		defer func() { <-x.logging }()
+	case <-ctx.Done():
+		return status.FromContextError(ctx.Err()).Err()
+	}
+	if !t.needsKeepAlive(s, n) {
+		return nil
+	}
+	_, _, err := h.renew(ctx, s)
+	return err
 }
 
 func leadershipLost() error {
@@ -190,7 +216,7 @@ func (t *numbers) record(s session, a *dlmv1.Answer, skip, epoch uint64, now tim
 	x := t.of[s.id]
 	if x == nil {
 		t.sweep(now)
-		x = &numbering{}
+		x = &numbering{logging: make(chan struct{}, 1)}
 		t.of[s.id] = x
 	}
 	x.last = max(x.last, a.GetNextSequence()-1+skip)

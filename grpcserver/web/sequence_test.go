@@ -3,7 +3,9 @@ package web
 import (
 	"context"
 	"net/http"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
@@ -107,4 +109,58 @@ func TestRequestWithEffectFailsOnlyWith503(t *testing.T) {
 			t.Errorf("a keep-alive with status %d gives the number %d and the error %v", status, n, err)
 		}
 	}
+}
+
+// slowTable holds every keep-alive until commit is closed.
+type slowTable struct {
+	numberedTable
+	mu         sync.Mutex
+	keepAlives int
+	commit     chan struct{}
+}
+
+func (n *slowTable) Call(ctx context.Context, r *dlmv1.Request) (*dlmv1.Answer, error) {
+	if r.GetKeepAlive() != nil {
+		<-n.commit
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if r.GetKeepAlive() != nil {
+		n.keepAlives++
+	}
+	return n.numberedTable.Call(ctx, r)
+}
+
+// The second keep-alive covers all offers that were drawn while the first one was in flight.
+func TestConcurrentOffersShareKeepAlives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := &slowTable{numberedTable: numberedTable{window: 1024}, commit: make(chan struct{})}
+		h, s := New(Options{Calls: table, Clock: func() time.Duration { return 0 }}), session{id: 1}
+		var offers sync.WaitGroup
+		for range 100 {
+			offers.Go(func() {
+				n, err := h.numbers.offer(t.Context(), h, s)
+				table.mu.Lock()
+				defer table.mu.Unlock()
+				if err != nil || n > table.highest+maxSkipped {
+					t.Errorf("it offers %d (%v), but has logged only %d", n, err, table.highest)
+				}
+			})
+			synctest.Wait()
+		}
+		gone, cancel := context.WithCancel(t.Context())
+		cancel()
+		offers.Go(func() {
+			_, err := h.numbers.offer(gone, h, s)
+			if err == nil || failureOf(err).status != http.StatusServiceUnavailable {
+				t.Errorf("an offer that stops waiting gives %v, want 503", err)
+			}
+		})
+		synctest.Wait()
+		close(table.commit)
+		offers.Wait()
+		if table.keepAlives != 2 {
+			t.Errorf("%d keep-alives, want 2", table.keepAlives)
+		}
+	})
 }
