@@ -77,7 +77,7 @@ func (t *numbers) offer(ctx context.Context, h *Handler, s session) (uint64, err
 	}
 	err = t.logPast(ctx, h, s, n)
 	switch {
-	case err != nil && failureOf(err).status == http.StatusServiceUnavailable:
+	case isUnavailable(err):
 		return 0, err
 	case t.currentEpoch() != epoch: // the keep-alive may have had a lower number
 		return 0, leadershipLost()
@@ -86,7 +86,7 @@ func (t *numbers) offer(ctx context.Context, h *Handler, s session) (uint64, err
 }
 
 // logPast takes the lock table far enough that a later leader skips n. A session has one such keep-alive
-// in flight at a time, and the next one serves all offers that have waited for it.
+// in flight at a time. If the next one succeeds, it serves all offers that have waited for it.
 func (t *numbers) logPast(ctx context.Context, h *Handler, s session, n uint64) error {
 	t.mu.Lock()
 	x := t.of[s.id]
@@ -105,6 +105,11 @@ func (t *numbers) logPast(ctx context.Context, h *Handler, s session, n uint64) 
 	}
 	_, _, err := h.renew(ctx, s)
 	return err
+}
+
+// isUnavailable reports whether err tells the caller to repeat its request under the same number.
+func isUnavailable(err error) bool {
+	return err != nil && failureOf(err).status == http.StatusServiceUnavailable
 }
 
 func leadershipLost() error {

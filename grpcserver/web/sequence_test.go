@@ -82,14 +82,15 @@ func TestOfferInASmallWindow(t *testing.T) {
 	}
 }
 
-// refusingTable fails every keep-alive with one status.
+// refusingTable fails every keep-alive with one status, and optionally every attach too.
 type refusingTable struct {
 	numberedTable
-	status int
+	status   int
+	attaches bool
 }
 
 func (n *refusingTable) Call(ctx context.Context, r *dlmv1.Request) (*dlmv1.Answer, error) {
-	if r.GetKeepAlive() != nil {
+	if r.GetKeepAlive() != nil || n.attaches {
 		return nil, &failure{status: n.status}
 	}
 	return n.numberedTable.Call(ctx, r)
@@ -98,15 +99,17 @@ func (n *refusingTable) Call(ctx context.Context, r *dlmv1.Request) (*dlmv1.Answ
 // After any error but 503, a caller would send the request again under a new number.
 func TestRequestWithEffectFailsOnlyWith503(t *testing.T) {
 	for _, status := range []int{http.StatusGone, http.StatusInsufficientStorage, http.StatusServiceUnavailable} {
-		table := &refusingTable{numberedTable: numberedTable{window: 1024}, status: status}
-		h := New(Options{Calls: table, Clock: func() time.Duration { return 0 }})
-		n, err := h.following(t.Context(), session{id: 1}, 2)
-		if status == http.StatusServiceUnavailable {
-			if err == nil || failureOf(err).status != status {
-				t.Errorf("a keep-alive with status %d gives %v, want that status", status, err)
+		for _, attaches := range []bool{false, true} {
+			table := &refusingTable{numberedTable{window: 1024}, status, attaches}
+			h := New(Options{Calls: table, Clock: func() time.Duration { return 0 }})
+			n, err := h.following(t.Context(), session{id: 1}, 2)
+			if status == http.StatusServiceUnavailable {
+				if err == nil || failureOf(err).status != status {
+					t.Errorf("%+v gives %v, want that status", table, err)
+				}
+			} else if err != nil || (n == 0) != attaches { // only an attach can tell the next number
+				t.Errorf("%+v gives the number %d and the error %v", table, n, err)
 			}
-		} else if err != nil || n == 0 {
-			t.Errorf("a keep-alive with status %d gives the number %d and the error %v", status, n, err)
 		}
 	}
 }

@@ -210,7 +210,7 @@ func (h *Handler) sendOnce(ctx context.Context, s session, r *dlmv1.Request, n n
 // following returns the sequence number for the response to a request that has taken effect.
 func (h *Handler) following(ctx context.Context, s session, used number) (uint64, error) {
 	n, err := h.numbers.offer(ctx, h, s)
-	if used == 0 {
+	if used == 0 || !isUnavailable(err) {
 		err = nil // an error would invite a repeat, which would take effect again
 	}
 	return n, err
