@@ -76,10 +76,10 @@ func (c *Core) Screen(by Credential, r *dlmv1.Request) *dlmv1.Answer {
 	return a
 }
 
-// ScreenNew rejects new work under a JWT that is not verified. Call it only for a request that is no
-// duplicate. It leaves an expired token to Apply, whose rejection is final.
+// ScreenNew rejects new work under a JWT that is not verified. Call it only for a request that Lookup
+// does not find. It leaves an expired token to Apply, whose rejection is final.
 func (c *Core) ScreenNew(by Credential, r *dlmv1.Request) *dlmv1.Answer {
-	if by.Key == KeyVerified || !startsWork(r) || c.expired(by) {
+	if by.Key == KeyVerified || !startsWork(r) || c.expired(by) || c.RepeatsGrant(r) {
 		return nil
 	}
 	return rejectKeyed(r, checkVerified(by))

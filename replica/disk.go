@@ -79,7 +79,11 @@ func (n *Node) demand() space.Demand {
 func (n *Node) admitForSpace(r *dlmv1.Request) (dlmv1.Reason, string) {
 	op, isAppend := r.GetOp().(*dlmv1.Request_Append)
 	if !isAppend {
-		return n.space.Admit(r)
+		reason, detail := n.space.Admit(r)
+		if reason != dlmv1.Reason_REASON_OK && n.core.RepeatsGrant(r) {
+			return n.space.AdmitRepeatedGrant()
+		}
+		return reason, detail
 	}
 	cluster := space.Cluster{Self: n.cfg.MemberID, Conf: n.members.conf, Responds: n.detector.Healthy}
 	cluster.Unhealthy = func() (ids []uint64) {

@@ -168,9 +168,10 @@
 //
 // Requests that renew or release (keep-alive, renew, release, cancel, close, attach, delete,
 // revoke) continue in the space that the log already owns: the rest of the active segment and the
-// preallocated one. Logged work that needs more space waits. Appended bytes wait until they fit,
-// and file reads are refused meanwhile. A snapshot waits until there is space for all of it. The
-// node retries every Config.SpaceRetry and resumes by itself when space is available.
+// preallocated one. So does the repeat of a granted acquire, which gets REASON_OVERLOADED at
+// DiskFull. Logged work that needs more space waits. Appended bytes wait until they fit, and file
+// reads are refused meanwhile. A snapshot waits until there is space for all of it. The node retries
+// every Config.SpaceRetry and resumes by itself when space is available.
 //
 // A leader also refuses an append for which no healthy quorum has room (package space). A follower
 // outside that quorum fills up, and stops taking entries once its log is full. It frees the space of

@@ -45,6 +45,15 @@ func (s *Tracker) Admit(r *dlmv1.Request) (dlmv1.Reason, string) {
 	return dlmv1.Reason_REASON_OK, ""
 }
 
+// AdmitRepeatedGrant is Admit for the repeat of an acquire that holds its lock. It may use the log's
+// reserve. It never gets REASON_DISK_FULL, after which clients give up the acquire.
+func (s *Tracker) AdmitRepeatedGrant() (dlmv1.Reason, string) {
+	if s.level == Full {
+		return dlmv1.Reason_REASON_OVERLOADED, "the acquire was granted, but the disk is full; send it again"
+	}
+	return dlmv1.Reason_REASON_OK, ""
+}
+
 // AdmitAppend returns why an append must be refused, or REASON_OK.
 func (s *Tracker) AdmitAppend(d Demand, c Cluster, newFile bool) (dlmv1.Reason, string) {
 	s.refresh(d.Now - s.cfg.SpaceRetry)

@@ -26,7 +26,7 @@ func shortOfSpace(s observe.Server) bool {
 
 // fullDiskChecker checks G10. A request is refused for lack of space only if the disk was recently
 // full; for an append, that may be another member's disk. A request that renews or releases is refused
-// only if the log itself could not be written.
+// only if the log itself could not be written. The repeat of a granted acquire never is (G8).
 type fullDiskChecker struct {
 	*Suite
 	essential map[[2]uint64]bool // by session and sequence: it renews or releases
@@ -88,6 +88,19 @@ func (c *fullDiskChecker) checkRefusal(s observe.Server, a *dlmv1.Answer) {
 	if c.isEssential(a) && !s.DiskState().LogFull {
 		c.Fail("G10", "the log has space, and a renewal or a release is refused: %v", a)
 	}
+	if c.hasGranted(s, a) {
+		c.Fail("G8", "an acquire is refused for lack of space, although its session holds the lock: %v", a)
+	}
+}
+
+// hasGranted reports whether a server's table has a hold from the request that it answers.
+func (c *fullDiskChecker) hasGranted(s observe.Server, a *dlmv1.Answer) bool {
+	lock, token := c.Log.HoldFrom(a.GetSession(), a.GetSequence())
+	if token == 0 {
+		return false
+	}
+	op := &dlmv1.CheckToken{Lock: lock, Token: token}
+	return s.Table().Read(&dlmv1.Read{Op: &dlmv1.Read_CheckToken{CheckToken: op}}).GetCurrent()
 }
 
 // hadSpaceFor returns how long a server has been able to notice that its disk has space. That takes a

@@ -138,6 +138,11 @@ func TestSuiteRejectsWrongUseOfSpace(t *testing.T) {
 			s.servers[0].disk.Limited = true
 			refuse(s, &dlmv1.Answer{Session: h.Session, Sequence: s.send(h.Session, releaseRequest(h)).GetSequence()})
 		}},
+		{"although its session holds the lock", func(s *scene) {
+			h := s.hold(&dlmv1.Acquire{})
+			s.servers[0].disk.Limited = true
+			refuse(s, &dlmv1.Answer{Session: h.Session, Sequence: s.sequence})
+		}},
 		{"has kept a deleted file", func(s *scene) {
 			h := s.writeFile()
 			op := &dlmv1.Delete{File: "f", Lock: h.Lock, Token: h.Token}

@@ -161,3 +161,19 @@ func (k *lockState) saveVersion(index uint64) {
 func (h *holdState) validFor(session uint64) bool {
 	return h != nil && h.Session == session && !h.Revoked
 }
+
+// HoldFrom returns a hold that an acquire was granted, and that is not revoked. The token is 0 if
+// there is none.
+func (l *Log) HoldFrom(session, sequence uint64) (lock string, token uint64) {
+	if sequence == 0 {
+		return "", 0
+	}
+	for _, k := range l.Locks {
+		for _, h := range k.Holds {
+			if h.Session == session && h.sequence == sequence && !h.Revoked {
+				return k.Name, h.Token
+			}
+		}
+	}
+	return "", 0
+}
