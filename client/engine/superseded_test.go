@@ -37,3 +37,18 @@ func TestRefusedKeepAlivesDoNotDisplaceAPendingOne(t *testing.T) {
 		t.Errorf("the answer has extended the lease by only %v", after-before)
 	}
 }
+
+// Another copy of a refused keep-alive may have been accepted.
+func TestNewestKeepAlivesAreRememberedEvenIfRefused(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.e.sessions[s.open()]
+	for sequence := range uint64(3 * maxSuperseded) {
+		session.remember(supersededKeepAlive{sequence: sequence})
+	}
+	for sequence := range uint64(maxSuperseded) {
+		session.remember(supersededKeepAlive{sequence: 100 + sequence, refused: true})
+	}
+	if n := len(session.superseded); n != 2*maxSuperseded || session.superseded[maxSuperseded].sequence != 100 {
+		t.Errorf("it remembers %v", session.superseded)
+	}
+}
