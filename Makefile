@@ -277,7 +277,7 @@ sqltest: ## test: test the SQL fencing recipe on private PostgreSQL and MariaDB 
 	@$(GO) -C test/sqlfencing test -count 1 -vet=off -run '$(RUN)' $(FLAGS)
 
 .PHONY: sdktest
-sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): RELEASES=0.9; SHORT=1 skips the releases' own tests
+sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): RELEASES=0.10; SHORT=1 skips the releases' own tests
 	@SHORT='$(SHORT)' RELEASES='$(RELEASES)' scripts/sdktest
 
 .PHONY: servicetest
@@ -285,7 +285,7 @@ servicetest: build ## test: lint, type-check and test examples/python with Celer
 	@scripts/servicetest
 
 .PHONY: javatest
-javatest: build ## test: lint and test the Java libraries, run their README's code, and compare them with their releases (needs Maven and two JDKs): FORMAT=1 RELEASES=0.9; SHORT=1 skips the releases' own tests
+javatest: build ## test: lint and test the Java libraries, run their README's code, and compare them with their releases (needs Maven and two JDKs): FORMAT=1 RELEASES=0.10; SHORT=1 skips the releases' own tests
 	@GO='$(GO)' FORMAT='$(FORMAT)' SHORT='$(SHORT)' RELEASES='$(RELEASES)' scripts/javatest
 
 .PHONY: frameworktest

@@ -36,6 +36,7 @@ import (
 type recording struct {
 	exchanges                      []exchange
 	locks, sessions, files, status *dlmv1.ReadAnswer
+	pools                          []*dlmv1.PoolInfo // recorded since 0.10
 	sha256                         map[string]string
 }
 
@@ -53,6 +54,7 @@ func read(t *testing.T, path string) recording {
 	var text struct {
 		Exchanges                      []struct{ Request, Answer json.RawMessage }
 		Locks, Sessions, Files, Status json.RawMessage
+		Pools                          json.RawMessage
 		SHA256                         map[string]string
 	}
 	if err := json.Unmarshal(b, &text); err != nil {
@@ -72,6 +74,11 @@ func read(t *testing.T, path string) recording {
 	message(text.Sessions, r.sessions)
 	message(text.Files, r.files)
 	message(text.Status, r.status)
+	if text.Pools != nil {
+		listed := &dlmv1.ReadAnswer{}
+		message(text.Pools, listed)
+		r.pools = listed.GetPools()
+	}
 	for _, e := range text.Exchanges {
 		x := exchange{request: &dlmv1.Request{}}
 		message(e.Request, x.request)
@@ -242,7 +249,34 @@ func (s *server) same(r recording) {
 	s.kept("status", was, table)
 	s.kept("locks", &dlmv1.ReadAnswer{Locks: r.locks.GetLocks()}, s.query(&dlmv1.Read{Op: &dlmv1.Read_ListLocks{ListLocks: &dlmv1.ListLocks{}}}))
 	s.kept("sessions", &dlmv1.ReadAnswer{Sessions: r.sessions.GetSessions()}, s.query(&dlmv1.Read{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{}}}))
+	for _, was := range r.pools {
+		s.samePool(was)
+	}
 	s.sameFiles(r)
+}
+
+func (s *server) pool(name string) *dlmv1.PoolInfo {
+	s.t.Helper()
+	return s.query(&dlmv1.Read{Op: &dlmv1.Read_ListPools{ListPools: &dlmv1.ListPools{Pool: name}}}).GetPools()[0]
+}
+
+// samePool also compares the marks, because kept would overlook a clean slot that has become dirty.
+func (s *server) samePool(was *dlmv1.PoolInfo) {
+	s.t.Helper()
+	is := s.pool(was.GetPool())
+	s.kept("the pool "+was.GetPool(), was, is)
+	if got, want := dirtySlots(is), dirtySlots(was); !slices.Equal(got, want) {
+		s.t.Errorf("the pool %s has the dirty slots %v, want %v", was.GetPool(), got, want)
+	}
+}
+
+func dirtySlots(pool *dlmv1.PoolInfo) (names []string) {
+	for _, slot := range pool.GetInventory() {
+		if slot.GetNamed().GetDirty() {
+			names = append(names, slot.GetNamed().GetName())
+		}
+	}
+	return names
 }
 
 func (s *server) sameFiles(r recording) {
@@ -364,7 +398,7 @@ func (s *server) goesOn(r recording) {
 	}
 }
 
-// A backup of an older release is restored: its files and limits, no lock, and tokens above the old ones.
+// A backup of an older release is restored: its files, pools and limits, no lock, and tokens above the old ones.
 func TestBackup(t *testing.T) {
 	for _, release := range releases(t) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
@@ -392,6 +426,10 @@ func TestBackup(t *testing.T) {
 			s.sameFiles(r)
 			table := s.query(&dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}).GetStatus()
 			s.kept("limits", r.status.GetStatus().GetLimits(), table.GetLimits())
+			for _, was := range r.pools {
+				definition := &dlmv1.PoolInfo{Size: was.GetSize(), Disabled: was.GetDisabled(), Inventory: was.GetInventory()}
+				s.kept("the pool "+was.GetPool(), definition, s.pool(was.GetPool()))
+			}
 			if table.GetLocks() != 0 || table.GetSessions() != 0 {
 				t.Errorf("locks or sessions were restored: %v", table)
 			}

@@ -53,6 +53,7 @@ type Recording struct {
 	Exchanges []Exchange        `json:"exchanges"`
 	Locks     json.RawMessage   `json:"locks"`    // ReadAnswer of ListLocks
 	Sessions  json.RawMessage   `json:"sessions"` // of ListSessions
+	Pools     json.RawMessage   `json:"pools"`    // of ListPools
 	Files     json.RawMessage   `json:"files"`    // of ListFiles
 	Status    json.RawMessage   `json:"status"`   // of GetStatus
 	SHA256    map[string]string `json:"sha256"`   // of each file's bytes
@@ -411,6 +412,7 @@ func (t *teller) story(withSnapshot bool) {
 	t.ask(d, &dlmv1.Request{Op: &dlmv1.Request_SetValue{SetValue: &dlmv1.SetValue{Lock: "journal", Token: journal, Value: []byte("changed")}}})
 	t.endings(a, b)
 	t.pools(c, d)
+	t.namedPool(a, b)
 	// Released, refused, cancelled.
 	released := t.ask(d, acquire("released", exclusive)).GetToken()
 	t.ask(d, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: "released", Token: released}}})
@@ -440,6 +442,7 @@ func (t *teller) story(withSnapshot bool) {
 	}
 	t.Locks = raw(t.query(&dlmv1.Read{Op: &dlmv1.Read_ListLocks{ListLocks: &dlmv1.ListLocks{}}}))
 	t.Sessions = raw(t.query(sessions))
+	t.Pools = raw(t.query(&dlmv1.Read{Op: &dlmv1.Read_ListPools{ListPools: &dlmv1.ListPools{}}}))
 	files := t.query(&dlmv1.Read{Op: &dlmv1.Read_ListFiles{ListFiles: &dlmv1.ListFiles{}}})
 	t.Files = raw(files)
 	t.Status = raw(t.query(table))

@@ -1,0 +1,49 @@
+package main
+
+import (
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// namedPool adds a pool with named slots in each state, which needs log entries of version 9.
+func (t *teller) namedPool(holder, waiter uint64) {
+	const pool = "phones"
+	change := func(op *dlmv1.ChangePool) {
+		op.Pool = pool
+		t.ask(holder, &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: op}})
+	}
+	selecting := func(selector string) *dlmv1.Request {
+		r := acquire(pool, shared)
+		r.GetAcquire().Pool, r.GetAcquire().Selector = true, selector
+		return r
+	}
+	use := func(name string, ending *dlmv1.Ending) {
+		token := t.ask(holder, selecting("name="+name)).GetToken()
+		release := &dlmv1.Release{Lock: pool, Token: token, Ending: ending}
+		t.ask(holder, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: release}})
+	}
+	edited := &dlmv1.ChangePool_Slot{Name: "edited", Attributes: "os=android,version=12"}
+	inventory := []*dlmv1.ChangePool_Slot{
+		{Name: "clean", Attributes: "os=android,version=13"},
+		{Name: "dirty", Attributes: "os=android,version=14"},
+		{Name: "broken", Attributes: "os=ios"},
+		{Name: "drained", Attributes: "os=ios"},
+		{Name: "enabled", Attributes: "os=android"},
+		{Name: "held", Attributes: "note=a<b,os=android"},
+		edited,
+	}
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_APPLY, Inventory: inventory})
+	for _, name := range []string{"clean", "dirty", "drained", "enabled", "held", "edited"} {
+		use(name, &dlmv1.Ending{Clean: true})
+	}
+	use("dirty", nil)
+	use("broken", &dlmv1.Ending{Disable: true, Why: "swollen battery"})
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Names: []string{"drained", "enabled"}, Why: "new hub"})
+
+	// In entries of version 9, these two changes leave their slots clean.
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_ENABLE, Names: []string{"enabled"}})
+	edited.Attributes = "os=android,version=13"
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_APPLY, Inventory: inventory})
+
+	t.ask(holder, selecting("note=a<b"))
+	t.queue(waiter, selecting("os!=android"))
+}
