@@ -102,6 +102,23 @@ func TestDoubtfulDeadlock(t *testing.T) {
 	b.Screenshot("doubt")
 }
 
+func TestPossibleDeadlockAfterALoss(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.jobs("report", fields{}, "crashed")
+	c.post("locks/revoke", "report", fields{"why": "host is dead", "now": true})
+	first, second := c.session("migrate db-1 pid 4711"), c.session("invoices app-2 pid 815")
+	c.hold(first, "accounts")
+	c.hold(second, "ledger")
+	c.acquire(first, "ledger", fields{"wait": "2h"})
+	c.acquire(second, "accounts", fields{})
+	b := open(t, c.url)
+	b.sees(".verdict", "1 recent loss", "may be waiting for each other")
+	b.sees("#attention", "Possible deadlock", "stop the job", "never acknowledges, so stop that process")
+	b.press("#attention", "Revoke migrate")
+	b.sees("#confirm", "accounts", "never acknowledges")
+}
+
 func TestIncompleteDeadlockSearch(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)

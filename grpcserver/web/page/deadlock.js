@@ -5,7 +5,7 @@ import { el } from "./dom.js";
 import { count } from "./format.js";
 import { lockLink, who } from "./links.js";
 import { covers, coversAll } from "./permissions.js";
-import { revokeJobButton } from "./revoke.js";
+import { revokeJobButton, revokingAScript } from "./revoke.js";
 import { age, badge, card, footnote, muted } from "./widgets.js";
 
 const mostSteps = 20;
@@ -31,14 +31,14 @@ export function isInCycle({ deadlock }, { kind, name }) {
 }
 
 /**
- * Says what the search makes of the waits, for the verdict.
+ * Says why the verdict cannot rule out a deadlock. It returns "" if the search is conclusive.
  * @param {Overview} overview
  */
-export function meaningOfWaits({ deadlock }) {
+export function doubtAboutWaits({ deadlock, counts }) {
+  if (counts.waiters === 0) return "";
   if (!deadlock) return "The search for a deadlock has no result yet.";
-  if (deadlock.cycle.length > 0) return "Some clients may be waiting for each other.";
-  if (deadlock.partial) return "The search for a deadlock was cut short.";
-  return "Waiting alone is no fault: an election's standbys always wait.";
+  if (deadlock.cycle.length > 0) return deadlock.doubt ? "Some clients may be waiting for each other." : "";
+  return deadlock.partial ? "The search for a deadlock was cut short." : "";
 }
 
 /** @type {(overview: Overview) => Content} */
@@ -77,7 +77,7 @@ function cycleCard({ deadlock, may }) {
 
 /** @type {(search: NonNullable<Overview["deadlock"]>) => string} */
 function adviceFor({ doubt, ends_in_seconds }) {
-  const remedy = "revoke the hold that is safest to interrupt.";
+  const remedy = `stop the job that is safest to interrupt, or revoke its hold. ${revokingAScript}`;
   if (ends_in_seconds) return `This cycle can end by itself: ${doubt}. To break it sooner, ${remedy}`;
   if (doubt) return `This may be ordinary contention: ${doubt}.`;
   return `These clients wait for each other. Unless another thread of a holder releases its lock, ${remedy}`;

@@ -58,4 +58,5 @@ function shortage(missing, pool) {
 export const whyBlocked = ({ missing_slots = 0 }) =>
   `The next waiter needs ${count(missing_slots, "more slot")} in service. Nobody passes it, so the free slots stay idle.`;
 
-export const howToUnblock = "Enable or add slots, or stop that waiter.";
+export const howToUnblock =
+  "Enable or add slots, or stop that waiter. Before you enable a slot, check why it was disabled.";

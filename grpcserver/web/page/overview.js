@@ -1,6 +1,6 @@
 // The first screen: what needs attention.
 
-import { isDeadlocked, meaningOfWaits, searchNote, withCycle } from "./deadlock.js";
+import { doubtAboutWaits, isDeadlocked, searchNote, withCycle } from "./deadlock.js";
 import { el } from "./dom.js";
 import { count, duration } from "./format.js";
 import { byName, memberName, problemOf, roleOf, stallOf } from "./health.js";
@@ -65,8 +65,9 @@ function verdict(overview, losses, stale) {
   const findings = findingsOf(overview, losses);
   const healthy = members.filter((m) => !problemOf(m)).length;
   const title = commaList(findings.map((finding) => el("span", {}, finding)));
+  const doubt = doubtAboutWaits(overview);
   /** @type {{tone: string, sign: string, title: Content, text: string}} */
-  let look = { tone: "amber", sign: "!", title, text: "The cluster is healthy." };
+  let look = { tone: "amber", sign: "!", title, text: `The cluster is healthy. ${doubt}` };
   if (stale) {
     look = {
       tone: "",
@@ -78,12 +79,12 @@ function verdict(overview, losses, stale) {
     const text = "No lock can be acquired, renewed or released.";
     look = { ...look, tone: "red", title: "The cluster cannot commit", text };
   } else if (healthy < members.length) {
-    look = { ...look, tone: "red", text: `Healthy members: ${healthy} of ${members.length}.` };
+    look = { ...look, tone: "red", text: `Healthy members: ${healthy} of ${members.length}. ${doubt}` };
   } else if (findings.length === 0) {
     const text = "The cluster is healthy. Nobody waits, no pool is full, and no lock was lost in the last hour.";
     look = { tone: "green", sign: "✓", title: "All is well", text };
   } else if (findings.length === 1 && counts.waiters > 0) {
-    const text = `The cluster is healthy. ${meaningOfWaits(overview)}`;
+    const text = `The cluster is healthy. ${doubt || "Waiting alone is no fault: an election's standbys always wait."}`;
     look = { tone: "blue", sign: "i", title, text };
   }
   return el(

@@ -16,6 +16,10 @@ const risk =
   "Free the lock without waiting for the holder to stop. Two clients may then work at once, so do this " +
   "only if the holder is dead or the protected resource checks fencing tokens.";
 
+export const revokingAScript =
+  "A revocation frees the lock only when its holder acknowledges it or its lease expires. A script that " +
+  "holds a lock from dlm acquire and waits in dlm lock never acknowledges, so stop that process.";
+
 /** @typedef {"valid" | "revoked" | "kept"} Stage */
 
 const verbs = { valid: "Revoke", revoked: "Free now", kept: "Free" };
@@ -98,11 +102,14 @@ const revokeWhoeverHolds = (lock) => ({
 export const revokeButton = (lock, hold) => actionButton(`${verbs[stageOf([hold])]}…`, () => revokeHolds(lock, [hold]));
 
 /**
- * A button that names the holder, for a row that also shows other clients.
+ * A button for a step of a deadlock. It names the holder, because the row also shows other clients.
  * @type {(lock: string, hold: Holder) => Content}
  */
 export const revokeJobButton = (lock, hold) =>
-  actionButton(`Revoke ${labelOf(hold)}…`, () => revokeHolds({ lock, holders: [hold], waiters: [] }, [hold]));
+  actionButton(`Revoke ${labelOf(hold)}…`, () => {
+    const action = revokeHolds({ lock, holders: [hold], waiters: [] }, [hold]);
+    return { ...action, effect: (values) => [action.effect(values), el("p", {}, revokingAScript)] };
+  });
 
 /** @param {LockState} lock has no holders if the caller may not read it */
 export function revokeAllButton(lock) {
