@@ -30,7 +30,7 @@ type parser struct {
 // Parse reads a file, and applies all rules that do not depend on the cluster. Errors start with path.
 func Parse(path string, data []byte) (v Inventory, err error) {
 	p := parser{File: yamlfile.File(path), isUTF8: utf8.Valid(data)}
-	top, err := p.Parse(data)
+	top, err := p.document(data)
 	if err != nil {
 		return v, err
 	}
@@ -43,7 +43,10 @@ func Parse(path string, data []byte) (v Inventory, err error) {
 			v.Pool, err = p.text(key, value)
 		case key.Value == "slots":
 			v.Slots, err = p.slots(value)
-		case !yamlfile.OnlyDefinesAnchors(key, value):
+		case yamlfile.OnlyDefinesAnchors(key, value):
+		case key.Value == "pools":
+			err = p.Errorf(key, `unknown key "pools"; %s, with the keys "pool" and "slots"`, onePoolPerFile)
+		default:
 			err = p.Errorf(key, `unknown key %.64q; the keys at the top are "pool" and "slots"`, key.Value)
 		}
 		return err
@@ -57,6 +60,21 @@ func Parse(path string, data []byte) (v Inventory, err error) {
 		return v, p.Errorf(top, `the file has no "slots"`)
 	}
 	return v, nil
+}
+
+// document returns the file's top node, or nil if it is empty.
+func (p parser) document(data []byte) (*yaml.Node, error) {
+	if err := refuseTable(string(p.File), data); err != nil {
+		return nil, err
+	}
+	documents, err := p.Documents(data)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.refuseSeveralPools(documents); err != nil {
+		return nil, err
+	}
+	return p.Only(documents)
 }
 
 const exampleSlot = "- {name: pixel-a, os: android}"
@@ -137,6 +155,8 @@ func (p parser) text(key, value *yaml.Node) (string, error) {
 		problem = `must have the form "KEY: VALUE", with a space after the colon`
 	case value.Value == "" && value.Style == 0: // as in "{sims: a,b}" and "color: #fff"
 		problem = `has no value; a value has no commas, and needs quotes if it is empty or starts with # or &`
+	case yamlfile.IsNull(value): // as a text, it would match "sim!="
+		problem = `is null; leave the key out, or put the value in quotes if it is a text`
 	case !p.isUTF8 && strings.ContainsRune(value.Value, utf8.RuneError):
 		problem = "has a value in an unknown encoding; save the file as UTF-8"
 	default:

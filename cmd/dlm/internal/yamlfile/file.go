@@ -18,19 +18,35 @@ func (f File) Errorf(n *yaml.Node, format string, args ...any) error {
 
 // Parse returns the top node of the file's only document, or nil if it is empty.
 func (f File) Parse(data []byte) (*yaml.Node, error) {
-	text, narrow := plainText(data, usualTabStop), plainText(data, listTabStop)
+	all, err := f.Documents(data)
+	if err != nil {
+		return nil, err
+	}
+	return f.Only(all)
+}
+
+// Documents returns the top node of each document that is not empty.
+func (f File) Documents(data []byte) ([]*yaml.Node, error) {
+	plain := asYAML11(Text(data))
+	text, narrow := expandIndents(plain, usualTabStop), expandIndents(plain, listTabStop)
 	all, firstErr := documents(text)
 	err := firstErr
 	if err != nil {
 		all, err = documents(narrow)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		line, problem := syntaxError(text, firstErr)
 		if later, other := syntaxError(narrow, err); later > line { // so that is the file's tab stop
 			line, problem = later, other
 		}
 		return nil, fmt.Errorf("%s:%d: %s", f, line, problem)
+	}
+	return all, nil
+}
+
+// Only returns the only document, or nil if there is none.
+func (f File) Only(all []*yaml.Node) (*yaml.Node, error) {
+	switch {
 	case len(all) == 0:
 		return nil, nil
 	case len(all) > 1:

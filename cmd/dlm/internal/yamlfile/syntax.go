@@ -47,6 +47,12 @@ func syntaxError(text string, err error) (line int, problem string) {
 			return 1 + strings.Count(text[:bad.Offset-1], "\n"), "invalid JSON; check the commas, quotes and brackets"
 		}
 	}
+	if problem := knownProblem(err); problem != "" {
+		return noticedLine(lines, err), problem
+	}
+	if at := lineOfQuestionMark(lines, err); at > 0 {
+		return at, "a value with ? needs quotes within { } or [ ]"
+	}
 	line = firstBadLine(lines, err)
 	// A line without its colon parses as a text, and only the next line fails.
 	if line > 1 && !keyAndValue.MatchString(lines[line-2]) && !endOfList.MatchString(lines[line-2]) {
@@ -64,21 +70,50 @@ func syntaxError(text string, err error) (line int, problem string) {
 	return line, "invalid YAML (" + problem + "); check the indentation and the quotes"
 }
 
+// knownProblem words the parser's errors that have only one cause, and returns "" for the others.
+func knownProblem(err error) string {
+	switch parserPrefix.ReplaceAllString(err.Error(), "") {
+	case "found incompatible YAML document":
+		return "only YAML 1.1 and 1.2 are supported; remove the %YAML line"
+	case "found unknown escape character", "did not find expected hexdecimal number":
+		return `a backslash in double quotes starts an escape; write / without one, and a backslash as \\`
+	case "found invalid Unicode character escape code":
+		return `a \u escape is only half of a character; write the character itself, or \U and its 8 digits`
+	}
+	return ""
+}
+
+// lineOfQuestionMark returns the line whose ? has caused the error, or 0. Within brackets, the parser
+// takes any unquoted ? for the start of a key.
+func lineOfQuestionMark(lines []string, whole error) int {
+	persists := func(count int) bool { // if the first lines have no ?
+		repaired := strings.ReplaceAll(strings.Join(lines[:count], ""), "?", "x")
+		return failsWith(repaired+strings.Join(lines[count:], ""), whole)
+	}
+	if persists(len(lines)) {
+		return 0
+	}
+	return sort.Search(len(lines), func(count int) bool { return !persists(count) })
+}
+
 // maxBacktrackedLines bounds the search for the start of a broken value, since each step parses the file.
 const maxBacktrackedLines = 50
 
-// firstBadLine finds the shortest beginning that has the error, and goes back to one that parses.
+// noticedLine returns the end of the shortest beginning that has the error.
+func noticedLine(lines []string, whole error) int {
+	return sort.Search(len(lines), func(count int) bool { return failsWith(strings.Join(lines[:count], ""), whole) })
+}
+
+func failsWith(text string, want error) bool {
+	_, err := documents(text)
+	return err != nil && err.Error() == want.Error()
+}
+
+// firstBadLine goes back from the line where the parser has noticed the error to a beginning that parses.
 func firstBadLine(lines []string, whole error) int {
-	parse := func(count int) error {
-		_, err := documents(strings.Join(lines[:count], ""))
-		return err
-	}
-	noticed := sort.Search(len(lines), func(count int) bool {
-		err := parse(count)
-		return err != nil && err.Error() == whole.Error()
-	})
+	noticed := noticedLine(lines, whole)
 	for line := noticed; line > noticed-maxBacktrackedLines; line-- {
-		if parse(line-1) == nil {
+		if _, err := documents(strings.Join(lines[:line-1], "")); err == nil {
 			return line
 		}
 	}

@@ -12,15 +12,18 @@ const (
 	listTabStop  = 2 // aligns the further keys of a list's item with the one after its "- "
 )
 
-// plainText undoes what editors and web pages do to a file, and keeps its line numbers.
-func plainText(data []byte, tabStop int) string {
+// Text undoes what editors and web pages do to a file, and keeps its line numbers.
+func Text(data []byte) string {
 	text := strings.ToValidUTF8(decodeUTF16(data), "\ufffd") // a comment may be in Latin-1
-	text = strings.NewReplacer(
+	return strings.NewReplacer(
 		"\r\n", "\n", "\r", "\n",
 		"\ufeff", "", "\u200b", "", // byte order mark, zero-width space
 		"\u00a0", " ", // no-break space
 		"\x1a", "", // the end of a file under DOS
 	).Replace(text)
+}
+
+func expandIndents(text string, tabStop int) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
 		b.WriteString(expandIndent(line, tabStop))
