@@ -6,6 +6,8 @@ from collections.abc import Iterator
 import dlm
 import pytest
 
+disabled: list[str] = []
+
 
 @pytest.fixture
 def phone(request: pytest.FixtureRequest) -> Iterator[dlm.Slot]:
@@ -24,5 +26,7 @@ def reset(hold: dlm.Lock, slot: dlm.Slot) -> None:
     try:
         subprocess.run(["reset-phone", slot.attributes["serial"]], check=True)
     except subprocess.CalledProcessError as error:
-        hold.mark_disabled(str(error))
+        if not disabled:  # if a second phone fails too, this runner may be the cause
+            hold.mark_disabled(str(error))
+            disabled.append(slot.name)
         raise

@@ -53,3 +53,21 @@ class Lab(unittest.TestCase):
         self.assertRegex(slots, r"pixel .* yes +disabled")
         self.assertIn("reset-phone", slots)
         self.assertRegex(slots, r"iphone .* no +free")
+
+    def test_broken_runner_disables_one_phone(self) -> None:
+        server = self.enterContext(Server())
+        lab = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copy(FIXTURE, lab)
+        (lab / "test_phones.py").write_text("def test_one(phone): pass\ndef test_two(phone): pass\n")
+        (lab / "reset-phone").write_text("#!/bin/sh\nexit 1\n")
+        (lab / "reset-phone").chmod(0o755)
+        (lab / "phones.yaml").write_text(INVENTORY)
+        server.dlm("pools", "apply", lab / "phones.yaml")
+
+        env = {**os.environ, "DLM_SERVER": server.address, "PATH": f"{lab}:{os.environ['PATH']}"}
+        command = [sys.executable, "-m", "pytest", "--color=no"]
+        output = subprocess.run(command, cwd=lab, env=env, stdout=subprocess.PIPE, text=True).stdout
+        self.assertIn("2 errors", output)
+        slots = server.dlm("pools", "phones")
+        self.assertRegex(slots, r"pixel .* yes +disabled")
+        self.assertRegex(slots, r"iphone .* yes +free")
