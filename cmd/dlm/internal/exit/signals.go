@@ -2,9 +2,11 @@ package exit
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/signal"
 	"strconv"
+	"sync"
 	"syscall"
 )
 
@@ -16,8 +18,8 @@ func (s *SignalCause) Error() string {
 }
 
 // UntilSignal returns a context that the first termination signal cancels. Ignored signals stay
-// ignored.
-func UntilSignal() (context.Context, func()) {
+// ignored. Once stop has returned, the context's cause is that signal, if one has arrived.
+func UntilSignal() (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	got := make(chan os.Signal, 1)
 	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM} {
@@ -26,11 +28,20 @@ func UntilSignal() (context.Context, func()) {
 		}
 	}
 	go func() {
-		select {
-		case sig := <-got:
+		if sig, ok := <-got; ok {
 			cancel(&SignalCause{sig.(syscall.Signal)})
-		case <-ctx.Done():
 		}
+		cancel(nil)
 	}()
-	return ctx, func() { signal.Stop(got); cancel(nil) }
+	return ctx, sync.OnceFunc(func() {
+		signal.Stop(got) // it first delivers the signals that the runtime has received
+		close(got)
+		<-ctx.Done()
+	})
+}
+
+// SignalOf returns the signal that has cancelled a context of UntilSignal, or nil.
+func SignalOf(ctx context.Context) *SignalCause {
+	cause, _ := errors.AsType[*SignalCause](context.Cause(ctx))
+	return cause
 }

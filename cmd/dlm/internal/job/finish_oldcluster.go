@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -116,6 +117,11 @@ func sleepWhileHeld(signals <-chan os.Signal, l *client.Lock, stay time.Duration
 			}
 		}
 	}
+}
+
+// isTermination reports whether a signal asks dlm to exit.
+func isTermination(sig os.Signal) bool {
+	return sig == syscall.SIGTERM || sig == syscall.SIGINT || sig == syscall.SIGHUP || sig == syscall.SIGQUIT
 }
 
 // transfer hands the locks over to a new session, whose TTL lasts until end without keep-alives, or

@@ -237,12 +237,13 @@ func runLock(
 	}
 	granted, l := time.Now(), locks[len(locks)-1]
 	// From here on, signals go to the command. Subscribe before stop, so that none is lost in between.
-	arriving := make(chan os.Signal, 16)
-	supervise.Notify(arriving)
-	defer signal.Stop(arriving)
-	signals, terminated := recordTermination(arriving)
+	signals := make(chan os.Signal, 16)
+	supervise.Notify(signals)
+	defer signal.Stop(signals)
+	running, stopRunning := exit.UntilSignal()
+	defer stopRunning()
 	stop()
-	if sig := (*exit.SignalCause)(nil); errors.As(context.Cause(ctx), &sig) {
+	if sig := exit.SignalOf(ctx); sig != nil {
 		finish(locks, client.Outcome{End: client.NotStarted})
 		return sig
 	}
@@ -281,9 +282,11 @@ func runLock(
 	if lost == nil {
 		lost = supervise.Loss(locks)
 	}
-	ran := ending{code: code, lost: lost, started: err == nil, signaled: result.Signaled}
+	stopRunning()
+	terminated := exit.SignalOf(running) != nil // Run misses a signal that arrives as the job ends
+	ran := ending{code: code, lost: lost, started: err == nil, signaled: result.Signaled || terminated}
 	if oldCluster {
-		f.finishOnOldCluster(locks, ran, f.AtLeast-time.Since(granted), signals, terminated.Load(), opts)
+		f.finishOnOldCluster(locks, ran, f.AtLeast-time.Since(granted), signals, terminated, opts)
 	} else {
 		f.finishWithMarks(locks, ran)
 	}
