@@ -308,19 +308,35 @@ func (c *Client) Send(ctx context.Context, req Request) (uint64, error) {
 
 // Enter waits until the enclosing `dlm lock` admits this process.
 func (c *Client) Enter(ctx context.Context, e Entry) (Response, error) {
-	if e.Pool { // an older dlm would never respond
-		resp, err := c.RoundTrip(ctx, Request{Op: "lease"})
-		if err != nil {
-			return resp, err
-		}
-		if e.Selector != "" && !resp.Selectors {
-			return resp, errors.New("the enclosing 'dlm lock' is too old for a nested --select; upgrade it")
-		}
-		if !resp.Pools {
-			return resp, errors.New("the enclosing 'dlm lock' is too old for a nested --pool; upgrade it, or use --permits")
-		}
+	enter := Request{Op: "enter", Entry: e, Socket: supervise.SocketID(c.Conn)}
+	if !e.Pool {
+		return c.RoundTrip(ctx, enter)
 	}
-	return c.RoundTrip(ctx, Request{Op: "enter", Entry: e, Socket: supervise.SocketID(c.Conn)})
+	hold, err := c.RoundTrip(ctx, Request{Op: "lease"})
+	if err != nil {
+		return hold, err
+	}
+	if err := hold.understands(e); err != nil {
+		return hold, adviseSeparate(err, e, hold.Named)
+	}
+	resp, err := c.RoundTrip(ctx, enter)
+	if resp.Code != 0 {
+		err = adviseSeparate(err, e, hold.Named)
+	}
+	return resp, err
+}
+
+// understands returns an error if the sender is too old for an entry of a pool. It would then never
+// respond, or lend any slot.
+func (r Response) understands(e Entry) error {
+	const tooOld = "the enclosing 'dlm lock' is too old for "
+	switch {
+	case e.Selector != "" && !r.Selectors:
+		return errors.New(tooOld + "a nested --select; upgrade it")
+	case !r.Pools:
+		return errors.New(tooOld + "a nested --pool; upgrade it, or use --permits")
+	}
+	return nil
 }
 
 func (c *Client) RoundTrip(ctx context.Context, req Request) (Response, error) {

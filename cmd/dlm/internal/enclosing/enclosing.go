@@ -62,6 +62,17 @@ func Holds() (all []Hold) {
 	return all
 }
 
+// Tokens returns the tokens of the holds that this process runs under, including that of a script.
+func Tokens() (tokens []uint64) {
+	if token, _ := cmdline.NumberFromEnv("DLM_TOKEN"); token != 0 {
+		tokens = append(tokens, token)
+	}
+	for _, a := range Holds() {
+		tokens = append(tokens, a.Token)
+	}
+	return tokens
+}
+
 // Find returns the hold that an enclosing `dlm lock` has on the lock in our cluster. A
 // different --server may or may not be the same cluster. The token decides that, because a token is
 // granted only once.

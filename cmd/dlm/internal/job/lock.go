@@ -34,6 +34,7 @@ type jobFlags struct {
 	spareDaemons bool // --spare-daemons
 	conflictCode uint8
 	disableOn    []int // --disable-on-exit
+	separate     bool  // --separate
 }
 
 // NewLock returns `dlm lock`, which sets interrupt to a Ctrl-C that dlm must pass on when it exits.
@@ -137,6 +138,8 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.
 		"let COMMAND's daemons continue even if the lock is lost")
 	cmd.Flags().IntSliceVar(&f.disableOn, "disable-on-exit", nil,
 		"disable the named slots at their release if COMMAND exits with one of these `codes`, as in 98,99")
+	cmd.Flags().BoolVar(&f.separate, "separate", false,
+		"with --select, take a hold of its own inside a 'dlm lock' of the same pool, none of whose slots may match")
 	cmd.Flags().Uint8VarP(&f.conflictCode, "conflict-exit-code", "E", exit.NotAcquired,
 		"exit with this `code` if the lock is not free")
 	return cmd
@@ -209,15 +212,10 @@ func runLock(
 	}
 	ctx, stop := exit.UntilSignal()
 	defer stop()
-	a, ok, err := enclosing.Find(g, names[0])
-	if err != nil {
-		return err
-	}
-	if ok {
-		if err := execNested(ctx, g, a, f, path, argv); !errors.Is(err, enclosing.ErrGone) {
-			return f.conflictError(g, err)
+	if !f.separate {
+		if err := reuseEnclosing(ctx, g, f, names[0], path, argv); err != nil {
+			return err
 		}
-		// This process has outlived the enclosing dlm, so it needs a hold of its own.
 	}
 	c, s, err := acquiring.OpenSession(ctx, g, &f.Flags)
 	if err != nil {
@@ -225,6 +223,9 @@ func runLock(
 	}
 	defer func() { _ = c.Close() }()
 	if err := f.checkPoolHasNames(ctx, c, names[0]); err != nil {
+		return err
+	}
+	if err := f.checkSeparate(ctx, g, c, names[0]); err != nil {
 		return err
 	}
 	oldCluster := !c.RecordsOutcomes()
@@ -306,6 +307,20 @@ func runLock(
 	return nil
 }
 
+// reuseEnclosing runs the command under an enclosing hold of the lock. It returns nil if there is none,
+// also if this process has outlived the enclosing dlm.
+func reuseEnclosing(ctx context.Context, g *cli.Globals, f *jobFlags, name, path string, argv []string) error {
+	a, ok, err := enclosing.Find(g, name)
+	if err != nil || !ok {
+		return err
+	}
+	err = execNested(ctx, g, a, f, path, argv)
+	if errors.Is(err, enclosing.ErrGone) {
+		return nil
+	}
+	return f.conflictError(g, err)
+}
+
 // execNested reuses an enclosing hold. Once its gate admits us, the command replaces this process, and
 // so stays in the enclosing command's process group. execNested returns only on failure.
 func execNested(ctx context.Context, g *cli.Globals, a enclosing.Hold, f *jobFlags, path string, argv []string) error {
@@ -315,8 +330,8 @@ func execNested(ctx context.Context, g *cli.Globals, a enclosing.Hold, f *jobFla
 	}
 	defer control.Close()
 	if len(f.disableOn) > 0 {
-		return exit.Usagef("only the outermost 'dlm lock' of %q releases its slots, so give that one --disable-on-exit",
-			a.Lock)
+		return exit.Usagef("only the outermost 'dlm lock' of %q releases its slots, so give that one --disable-on-exit\n%s",
+			a.Lock, enclosing.SeparateAdvice)
 	}
 	if f.TimedWait {
 		timedOut := fmt.Errorf("the wait timed out: another command under the same 'dlm lock' is using %q", a.Lock)

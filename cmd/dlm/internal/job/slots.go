@@ -20,11 +20,13 @@ job to end. dlm waits while the matching slots are disabled, and exits with 2 if
 
 const maxExitCode = 255
 
-// checkSlotFlags refuses the uses of --select and --disable-on-exit that can never work.
+// checkSlotFlags refuses the uses of --select, --separate and --disable-on-exit that can never work.
 func (f *jobFlags) checkSlotFlags(names []string) error {
 	switch {
 	case f.Selector != "" && len(names) > 1:
 		return exit.Usagef("--select takes one pool, and commas separate its terms; nest a 'dlm lock' for another lock")
+	case f.separate && f.Selector == "":
+		return exit.Usagef("--separate requires a --select that no slot of the enclosing 'dlm lock' matches")
 	case len(f.disableOn) == 0:
 		return nil
 	case slices.Min(f.disableOn) < 0, slices.Max(f.disableOn) > maxExitCode:

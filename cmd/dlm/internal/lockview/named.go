@@ -36,6 +36,12 @@ func DescribeAttributes(attributes map[string]string) string {
 	return human.Printable(cmp.Or(strings.Join(pairs, ","), "-"))
 }
 
+// Selected is Matching as a list.
+func Selected(slots []client.Slot, selector string) []client.Slot {
+	matches := Matching(slots, selector)
+	return slices.DeleteFunc(slices.Clone(slots), func(slot client.Slot) bool { return !matches.Has(slot.Number) })
+}
+
 // Matching returns those of the slots that a selector allows.
 func Matching(slots []client.Slot, selector string) (matches inventory.Set) {
 	for _, slot := range slots {

@@ -17,6 +17,7 @@ import (
 	"dlm/cmd/dlm/internal/complete"
 	"dlm/cmd/dlm/internal/enclosing"
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/dlm/internal/scripthold"
@@ -106,8 +107,7 @@ func runAcquire(
 		// If the dial fails, this process has outlived that dlm, and needs a hold of its own.
 		if control, err := enclosing.Dial(a); err == nil {
 			control.Close()
-			return exit.Errorf(exit.NotAcquired, "lock %q is already held by the enclosing 'dlm lock' (token %d); "+
-				"there is no need to acquire it", name, a.Token)
+			return errHeldByEnclosing(a, f)
 		}
 	}
 	ctx, stop := exit.UntilSignal()
@@ -134,6 +134,15 @@ func runAcquire(
 	c.Leave()
 	g.LastTokens(s.ID()).Save(c.AcceptedTokens(), s.TTL())
 	return nil
+}
+
+func errHeldByEnclosing(a enclosing.Hold, f *acquiring.Flags) error {
+	const held = "lock %q is already held by the enclosing 'dlm lock' (token %d)"
+	if !f.Pool {
+		return exit.Errorf(exit.NotAcquired, held+"; there is no need to acquire it", a.Lock, a.Token)
+	}
+	err := exit.Errorf(exit.NotAcquired, held+", and 'dlm acquire' cannot add slots to that job", a.Lock, a.Token)
+	return explain.WithHint(err, enclosing.SeparateAdvice+".")
 }
 
 // showHold prints a new hold.
