@@ -22,18 +22,26 @@ func SlotTexts(slots []uint64) []string {
 // would widen every row of a table.
 func DescribeSlots(slots []uint64, names []string) string {
 	const most = 8
-	texts := SlotTexts(slots)
-	if len(names) > 0 {
-		texts = nil
+	if len(names) == 0 {
+		names = SlotTexts(slots)
 	}
+	if len(names) > most {
+		return ListSlots(names[:most]) + ",..."
+	}
+	return ListSlots(names)
+}
+
+// ListSlots lists slots in full, as in "slots a,b".
+func ListSlots(names []string) string {
+	var texts []string
 	for _, name := range names {
 		texts = append(texts, human.Printable(name))
 	}
-	switch {
-	case len(texts) == 1:
+	switch len(texts) {
+	case 0:
+		return "no slots"
+	case 1:
 		return "slot " + texts[0]
-	case len(texts) > most:
-		return "slots " + strings.Join(texts[:most], ",") + ",..."
 	}
 	return "slots " + strings.Join(texts, ",")
 }

@@ -42,11 +42,12 @@ ordered. The key "number" chooses the number of a new slot. All other keys are a
 matches and jobs get as variables. A key starts with a-z, has only a-z, 0-9 and _, and is not "dirty".
 
 Values are text, exactly as typed, without commas or control characters. Only a pasted no-break space
-becomes a space, and a zero-width space is dropped. All readers of the pool see the values, so store no
-secrets.
+becomes a space, and a zero-width space is dropped. An unquoted null is refused. All readers of the pool
+see the values, so store no secrets.
 
 Exits with 2 for a bad file, and with 71 if a held slot would be changed or removed. Drain that slot with
-'dlm pools disable --wait' first. Waiters that too few slots match afterwards are rejected.`,
+'dlm pools disable --wait' first. While the whole pool is held exclusively, attributes may change. A changed
+slot becomes dirty. Waiters that too few slots match afterwards are rejected.`,
 		Example: `  echo '{pool: rigs, slots: [{name: a}, {name: b}]}' >rigs.yaml &&
     dlm pools apply rigs.yaml`,
 		Args: cmdline.Arguments(0, 1),
@@ -54,7 +55,7 @@ Exits with 2 for a bad file, and with 71 if a held slot would be changed or remo
 			if len(args) == 1 {
 				return f.run(g, args[0])
 			}
-			if show(g, f.out, cmd.Name()) == nil { // released scripts may read a pool that is named "apply"
+			if show(g, f.out, cmd.Name(), "") == nil { // released scripts may read a pool that is named "apply"
 				return nil
 			}
 			return exit.Usagef("%w", cmdline.Arguments(1, 1)(cmd, args))

@@ -19,6 +19,8 @@ type ChangeView struct {
 	Pool     string `json:"pool" doc:"pool name"`
 	Rejected uint64 `json:"rejected_waiters" doc:"number of waiters that the change has rejected"`
 	After    *View  `json:"after,omitempty" doc:"the pool after the change and any wait, if it exists and could be read"`
+
+	Selected *selection `json:"selected,omitempty" doc:"only with --select: what happened to its matches"`
 }
 
 // change is one run of a subcommand that changes a pool.
@@ -28,11 +30,13 @@ type change struct {
 	wait waitFlag
 
 	pool         string
-	words        []string // the slots that it enables or disables, as typed
-	slots        []uint64 // their numbers, in ascending order
-	drain        drain    // what --wait waits for
-	done         string   // describes the change, without those slots
-	doneIfAbsent string   // if set, replaces done if there was no such pool, which may be a typo
+	words        []string   // the slots that it enables or disables, as typed
+	slots        []uint64   // their numbers, in ascending order
+	selector     string     // --select, which replaces both
+	selection    *selection // its result
+	drain        drain      // what --wait waits for
+	done         string     // describes the change, without those slots
+	doneIfAbsent string     // if set, replaces done if there was no such pool, which may be a typo
 }
 
 // request sends a change, and returns the number of waiters that it has rejected.
@@ -44,7 +48,7 @@ func (ch *change) run(send request) error {
 		if err != nil {
 			return withAdvice(err)
 		}
-		v := ChangeView{Pool: ch.pool, Rejected: rejected, After: ch.read(ctx, c)}
+		v := ChangeView{Pool: ch.pool, Rejected: rejected, After: ch.read(ctx, c), Selected: ch.selection}
 		if len(ch.slots) > 0 {
 			what := ch.describeSlots(v.After)
 			ch.done += " " + what
@@ -107,6 +111,7 @@ func (v ChangeView) table(w io.Writer, done string) {
 			p.InService, p.Taken, p.Draining, p.Waiters)
 	}
 	output.Line(w, human.Printable(v.Pool)+": "+done)
+	v.Selected.skippedLines(w)
 	if v.After != nil && v.After.InService == 0 {
 		output.Line(w, "the pool is paused: jobs wait until a slot is in service")
 	}

@@ -66,12 +66,13 @@ func newDisable(g *cli.Globals) *cobra.Command {
 	ch := &change{g: g}
 	var why string
 	cmd := &cobra.Command{
-		Use:   "disable NAME SLOT...",
+		Use:   "disable NAME {SLOT... | --select SELECTOR}",
 		Short: "Take slots out of service",
 		Long: `Stops granting slots of the pool NAME. A SLOT is a name, or a number from 0. Disabled slots stay disabled
 whatever the size becomes, and their holders keep them until they release. Several slots are disabled in one
 change, or one after the other while a server is too old for that. Only a pool without names may reject waiters.
-With several slots, put --wait after them.
+With several slots, put --wait after them. --select skips the slots that are disabled already, so they keep
+their reason, but --wait covers them too.
 
 ` + waitHelp,
 		Example:           `  dlm pools disable gpus 3 --why "the fan is broken" --wait`,
@@ -86,8 +87,9 @@ With several slots, put --wait after them.
 			ch.done = "disabled"
 			return ch.run(func(ctx context.Context, c *client.Client, by client.PoolOption) (uint64, error) {
 				return ch.changeSlots(ctx, c, slotRequests{
-					all: func(ctx context.Context) (uint64, error) {
-						return c.DisableSlots(ctx, ch.pool, ch.words, why, by)
+					selects: func(disabled *disabledView) bool { return disabled == nil },
+					all: func(ctx context.Context, words []string) (uint64, error) {
+						return c.DisableSlots(ctx, ch.pool, words, why, by)
 					},
 					one: func(ctx context.Context, slot uint64) (uint64, error) {
 						return c.DisableSlot(ctx, ch.pool, slot, why, by)
@@ -97,6 +99,7 @@ With several slots, put --wait after them.
 		},
 	}
 	cmd.Flags().StringVar(&why, "why", "", "reason to show in 'dlm pools' and write to the server's log")
+	addSelect(g, cmd, &ch.selector, "disable the named slots that meet all terms, as in host=rack3")
 	ch.wait.add(cmd)
 	ch.out.Add(cmd)
 	return cmd
@@ -104,22 +107,31 @@ With several slots, put --wait after them.
 
 func newEnable(g *cli.Globals) *cobra.Command {
 	ch := &change{g: g}
+	var why string
 	cmd := &cobra.Command{
-		Use:   "enable NAME SLOT...",
+		Use:   "enable NAME {SLOT... | --select SELECTOR}",
 		Short: "Return disabled slots to service",
 		Long: `Undoes 'dlm pools disable'. A waiter can get the slots at once. One that needs more keeps its
-place in the queue. If that leaves the pool blocked, dlm prints a warning, and still exits with 0.`,
+place in the queue. If that leaves the pool blocked, dlm prints a warning, and still exits with 0.
+Named slots return dirty.`,
 		Example:           `  dlm pools enable gpus 2 3`,
 		ValidArgsFunction: complete.PoolAndSlot(g, client.PoolInfo.SlotDisabled),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := ch.selectSlots(cmd, args); err != nil {
 				return err
 			}
+			byReason := cmd.Flags().Changed("why")
+			if byReason && ch.selector == "" {
+				return exit.Usagef("--why narrows a --select; omit it to enable the listed slots")
+			}
 			ch.done = "enabled"
 			return ch.run(func(ctx context.Context, c *client.Client, by client.PoolOption) (uint64, error) {
 				return ch.changeSlots(ctx, c, slotRequests{
-					all: func(ctx context.Context) (uint64, error) {
-						return 0, c.EnableSlots(ctx, ch.pool, ch.words, by)
+					selects: func(disabled *disabledView) bool {
+						return disabled != nil && (!byReason || disabled.Why == why)
+					},
+					all: func(ctx context.Context, words []string) (uint64, error) {
+						return 0, c.EnableSlots(ctx, ch.pool, words, by)
 					},
 					one: func(ctx context.Context, slot uint64) (uint64, error) {
 						return c.EnableSlot(ctx, ch.pool, slot, by)
@@ -128,6 +140,8 @@ place in the queue. If that leaves the pool blocked, dlm prints a warning, and s
 			})
 		},
 	}
+	addSelect(g, cmd, &ch.selector, "enable the named slots that meet all terms, as in host=rack3")
+	cmd.Flags().StringVar(&why, "why", "", "with --select, enable only the slots that were disabled with exactly this `text`")
 	ch.out.Add(cmd)
 	return cmd
 }

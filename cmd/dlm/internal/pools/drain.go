@@ -8,7 +8,6 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
-	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/enclosing"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/explain"
@@ -76,10 +75,7 @@ func (d drain) obstacle(l client.LockInfo) (string, error) {
 }
 
 // isOwn reports whether this process runs under the hold with that token.
-func isOwn(token uint64) bool {
-	own, _ := cmdline.NumberFromEnv("DLM_TOKEN")
-	return token == own || slices.ContainsFunc(enclosing.Holds(), func(h enclosing.Hold) bool { return h.Token == token })
-}
+func isOwn(token uint64) bool { return slices.Contains(enclosing.Tokens(), token) }
 
 // lastResponseTime is the time that a server gets to respond after --wait has expired.
 const lastResponseTime = 2 * time.Second

@@ -24,7 +24,7 @@ import (
 // New returns `dlm pools`.
 func New(g *cli.Globals) *cobra.Command {
 	var out output.Format
-	var prefix string
+	var prefix, selector string
 	var asFile bool
 	cmd := &cobra.Command{
 		Use:   "pools [NAME]",
@@ -51,6 +51,10 @@ reports their number. A pool with named slots keeps such waiters and lets others
 				return exit.Usagef("--inventory needs a pool's name")
 			case asFile && cmd.Flags().Changed("output"):
 				return exit.Usagef("--inventory cannot be combined with -o")
+			case selector != "" && len(args) == 0:
+				return exit.Usagef("--select needs a pool's name")
+			case selector != "" && asFile:
+				return exit.Usagef("--inventory cannot be combined with --select: applied with --prune, the file would remove the other slots")
 			case len(args) == 0:
 				return list(g, out, prefix)
 			case prefix != "":
@@ -58,12 +62,13 @@ reports their number. A pool with named slots keeps such waiters and lets others
 			case asFile:
 				return withAdvice(printInventory(g, args[0]))
 			}
-			return withAdvice(show(g, out, args[0]))
+			return withAdvice(show(g, out, args[0], selector))
 		},
 	}
 	out.Add(cmd)
 	cmd.Flags().StringVar(&prefix, "prefix", "", "list only the pools whose names start with this `text`")
 	cmd.Flags().BoolVar(&asFile, "inventory", false, "print the named slots of NAME as a file for 'dlm pools apply'")
+	addSelect(g, cmd, &selector, "show only the slots of NAME that meet all terms, as in os=ios")
 	cmd.AddCommand(newApply(g), newSet(g), newDisable(g), newEnable(g), newRm(g))
 	return cmd
 }
@@ -88,7 +93,7 @@ func list(g *cli.Globals, out output.Format, prefix string) error {
 	})
 }
 
-func show(g *cli.Globals, out output.Format, name string) error {
+func show(g *cli.Globals, out output.Format, name, selector string) error {
 	var v View
 	err := g.Call(func(ctx context.Context, c *client.Client) error {
 		p, err := c.GetPool(ctx, name)
@@ -96,10 +101,18 @@ func show(g *cli.Globals, out output.Format, name string) error {
 			return err
 		}
 		l, err := c.ExplainLock(ctx, name, 0)
+		if err != nil {
+			return err
+		}
 		v = viewOf(p)
 		v.Slots = slotsOf(l)
 		v.nameSlots()
 		v.explain(l)
+		if selector == "" {
+			return nil
+		}
+		matches, err := matchesIn(p, selector)
+		v.keepOnly(matches)
 		return err
 	})
 	if err != nil {

@@ -18,13 +18,20 @@ import (
 	"dlm/internal/inventory"
 )
 
-// selectSlots reads the arguments NAME and SLOT.
+// selectSlots reads the arguments NAME and SLOT. With --select, it reads only NAME.
 func (ch *change) selectSlots(cmd *cobra.Command, args []string) error {
-	args, err := ch.wait.arguments(cmd, args, 2, 1+dlmv1.MaxPoolSlots)
+	least := 2
+	if ch.selector != "" {
+		least = 1
+	}
+	args, err := ch.wait.arguments(cmd, args, least, 1+dlmv1.MaxPoolSlots)
 	if err != nil {
 		return err
 	}
 	ch.pool, ch.words = args[0], args[1:]
+	if ch.selector != "" && len(ch.words) > 0 {
+		return exit.Usagef("--select cannot be combined with a slot, such as %q; commas separate its terms", ch.words[0])
+	}
 	for _, word := range ch.words {
 		if strings.Contains(word, ",") {
 			return exit.Usagef("invalid slot %q: separate several slots by spaces", word)
@@ -51,22 +58,28 @@ func (ch *change) addSlot(slot uint64) {
 
 // slotRequests are the two ways to disable or enable slots.
 type slotRequests struct {
-	all func(ctx context.Context) (rejected uint64, err error)
+	all func(ctx context.Context, words []string) (rejected uint64, err error)
 	one func(ctx context.Context, slot uint64) (rejected uint64, err error)
+
+	// selects reports whether to change a match of --select. disabled is nil for a slot in service.
+	selects func(disabled *disabledView) bool
 }
 
 // changeSlots changes all slots at once, or one by one if the cluster is too old for that.
 func (ch *change) changeSlots(ctx context.Context, c *client.Client, send slotRequests) (uint64, error) {
 	callCtx, cancel := ch.g.WithTimeout(ctx)
 	defer cancel()
+	if ch.selector != "" {
+		return ch.changeSelected(callCtx, c, send)
+	}
 	if slices.ContainsFunc(ch.words, isSlotName) {
 		if err := ch.resolveNames(callCtx, c); err != nil {
 			return 0, err
 		}
-		return send.all(callCtx)
+		return send.all(callCtx, ch.words)
 	}
 	if len(ch.slots) > 1 {
-		if rejected, err := send.all(callCtx); !errors.Is(err, client.ErrUnsupported) {
+		if rejected, err := send.all(callCtx, ch.words); !errors.Is(err, client.ErrUnsupported) {
 			return rejected, err
 		}
 	}

@@ -23,8 +23,8 @@ type View struct {
 	Taken     uint64         `json:"taken" doc:"number of slots that are held"`
 	Draining  uint64         `json:"draining" doc:"number of held slots that are out of service"`
 	Waiters   uint64         `json:"waiters" doc:"number of waiters"`
-	Disabled  []disabledView `json:"disabled" doc:"disabled slots, in ascending order"`
-	Slots     []slotView     `json:"slots,omitempty" doc:"only for 'dlm pools NAME': the slots that are below the size, held or disabled"`
+	Disabled  []disabledView `json:"disabled" doc:"disabled slots, in ascending order; with --select, only its matches"`
+	Slots     []slotView     `json:"slots,omitempty" doc:"only for 'dlm pools NAME': the slots that are below the size, held or disabled; with --select, only its matches"`
 
 	Named  bool     `json:"named,omitempty" doc:"true if the slots have names"`
 	Vacant []uint64 `json:"vacant,omitempty" doc:"named pools only: the numbers without a slot, which size counts and the table's SIZE does not"`

@@ -1,0 +1,40 @@
+package cmdline
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+
+	"github.com/spf13/pflag"
+
+	"dlm/internal/inventory"
+)
+
+// Selector is the value of --select. A repeated flag adds its terms. ifEmpty is the advice for an empty one.
+func Selector(text *string, ifEmpty string) pflag.Value { return selectorValue{text, ifEmpty} }
+
+// finalKey finds a last term that ends before its operator.
+var finalKey = regexp.MustCompile(`(^|,)\w+$`)
+
+type selectorValue struct {
+	text    *string
+	ifEmpty string
+}
+
+func (s selectorValue) Type() string   { return "selector" }
+func (s selectorValue) String() string { return *s.text }
+
+func (s selectorValue) Set(terms string) error {
+	if terms == "" { // probably an unset variable
+		return errors.New("the selector is empty; " + s.ifEmpty)
+	}
+	if *s.text != "" {
+		*s.text += ","
+	}
+	*s.text += terms
+	err := inventory.Selector(*s.text).Check()
+	if err != nil && finalKey.MatchString(terms) {
+		return fmt.Errorf("%w; quote the selector if a shell took its > or < for a redirection", err)
+	}
+	return err
+}

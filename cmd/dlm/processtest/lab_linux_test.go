@@ -1,0 +1,150 @@
+package processtest
+
+import "testing"
+
+// withLab is withPhones with more phones, and with versions and hosts.
+const withLab = withPhones + `
+cat >file <<'END'
+pool: phones
+slots:
+  - {name: pixel, os: android, version: 14, host: rack1, nfc: yes}
+  - {name: moto, os: android, version: 9, host: rack3}
+  - {name: iphone, os: ios, version: 17.10, host: rack3}
+  - {name: ipad, os: ipados, version: 17.5, host: rack3}
+END
+dlm pools apply file >/dev/null
+ios() { dlm lock phones --select os=ios "$@"; }
+disabled() { test "$(dlm pools phones | awk '$5 ~ /disabled|draining/ { print $2 }' | xargs)" = "$*"; }
+dirt() { test "$(dlm pools phones | awk '$4 == "yes" { print $2 }' | xargs)" = "$*"; }
+idle() { until test $(dlm locks phones | grep -c held) = 0; do sleep 0.05; done; }
+`
+
+type labCase struct {
+	script string
+	says   []string
+}
+
+func runLabCases(t *testing.T, cases map[string]labCase) {
+	t.Parallel()
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			addr, _ := startServer(t)
+			wantOutput(t, addr, withLab+c.script, c.says...)
+		})
+	}
+}
+
+func TestOperatorsSelect(t *testing.T) {
+	runLabCases(t, map[string]labCase{
+		"a listing": {`
+			dlm pools disable phones moto ipad >/dev/null
+			dlm pools phones --select host=rack3 --select os!=android >out
+			dlm pools phones --select host=rack3,os!=android -o json >>out
+			exits 1 grep -E 'pixel|moto' out; tr -s ' ' <out`,
+			[]string{"phones available 4 2", "\n2 iphone", "\n3 ipad", "phones ipad", `"name": "ipad"`}},
+		"a broken phone stays out after a drain": {`
+			dlm pools disable phones moto --why 'swollen battery'
+			for twice in 1 2; do dlm pools disable phones --select host=rack3 --why 'new hub' --wait; done
+			disabled moto iphone ipad
+			dlm pools enable phones --select host=rack3 --why=; disabled moto iphone ipad
+			for twice in 1 2; do dlm pools enable phones --select host=rack3 --why 'new hub'; done
+			disabled moto
+			dlm pools enable phones --select host=rack3; disabled`, []string{
+			"disabled slots iphone,ipad (1 in service", "skipped slot moto, disabled earlier: swollen battery",
+			"disabled no slots (1 in service", "drained slots moto,iphone,ipad", "enabled slots iphone,ipad (3 in service",
+			"enabled no slots (3 in service", "enabled slot moto",
+		}},
+		"nothing to do leaves slot 0 alone": {`
+			for twice in 1 2; do dlm pools disable phones --select os=ios -o json | tr -d ' \n'; done; disabled iphone
+			dlm pools disable phones pixel; dlm pools enable phones --select os=ipados; disabled pixel iphone`,
+			[]string{`"changed":["iphone"],"skipped":[]`, `"changed":[],"skipped":[{"slot":2,"name":"iphone"`}},
+		"the wait covers skipped slots": {`
+			hold a --select name=moto; dlm pools disable phones moto
+			exits 71 answered dlm pools disable phones --wait 0 --select host=rack3
+			dlm pools disable --wait 5m phones --select host=rack3 & free a; wait $!`,
+			[]string{"holds slot moto", "drained slots moto,iphone,ipad"}},
+		"all names are printed": {`
+			seq -f '  - {name: tab-%g, os: tab}' 200 >>file; dlm pools apply file >/dev/null
+			names=$(seq -s, -f tab-%g 200)
+			dlm pools disable phones --select os=tab | grep -F "disabled slots $names ("
+			dlm pools enable phones --select os=tab | grep -F "enabled slots $names ("`, []string{"204 in service"}},
+		"mistakes": {`
+			dlm pools set plain --size 2
+			for verb in '' disable enable; do
+				exits 73 dlm pools $verb phones --select os=beos
+				exits 2 dlm pools $verb plain --select os=ios
+				exits 2 dlm pools $verb phones --select ''
+				exits 2 dlm pools $verb --select os=ios
+			done
+			exits 2 dlm pools disable phones pixel --select os=ios
+			exits 2 dlm pools enable phones pixel --why x
+			exits 2 dlm pools phones --select os=ios --inventory
+			exits 2 dlm pools phones --select os=android,version>=13; disabled`,
+			[]string{`no slot of the pool "phones" matches "os=beos"`, "needs named slots", "the selector is empty", "redirection"}},
+	})
+}
+
+func TestSeparateHold(t *testing.T) {
+	runLabCases(t, map[string]labCase{
+		"its variables replace the outer ones": {`
+			pixel -- bash -ec 'outer="$DLM_SESSION $DLM_TOKEN"
+				dlm lock phones --select os=ios --separate -- sh -c "echo \$DLM_SLOT_NAME \$DLM_SLOTS \${DLM_SLOT_NFC-unset} \${DLM_SLOT_0_NFC-unset}
+					echo $outer \$DLM_SESSION \$DLM_TOKEN | xargs -n1 | sort -u | wc -l; dlm renew >/dev/null"
+				dlm locks phones | grep -c held' | xargs
+			dirt moto ipad
+			ios --separate -- echo without an enclosing hold`, []string{"iphone 2 unset unset 4 1", "without an"}},
+		"three levels": {`
+			third() { pixel -- dlm lock phones --select os=ios --separate -- dlm lock phones "$@"; }
+			third --select os=ipados --separate -- dlm locks phones | grep -c held
+			third --pool -- printenv DLM_SLOT_NAME
+			exits 2 third --select os=android --separate -- true
+			exits 2 third --select host=rack3 --separate -- true
+			exits 2 pixel -- dlm lock other -- dlm lock phones --select nfc=yes --separate -- true`,
+			[]string{"3\n", "\niphone\n", `has slot pixel, and "os=android" matches`, `has slot iphone, and "host=rack3" matches`}},
+		"it never waits for its own job": {`
+			exits 2 dlm lock phones -- dlm lock phones --select os=ios --separate -- true
+			exits 2 dlm lock phones --select os=android --weight 2 -- dlm lock phones --select name=pixel -- \
+				dlm lock phones --select host=rack3 --separate -- true
+			exits 2 pixel -- dlm lock phones --pool --separate -- true
+			hold a --select os=ios; . ./a; exits 2 ios --separate -- true`,
+			[]string{"has no named slots", "has slot moto", "requires a --select", "has slot iphone"}},
+		"refusals name the flag": {`
+			refused() { exits "$@" 2>out; grep -e --separate out; }
+			refused 2 pixel -- dlm lock phones --select os=ios -- true
+			refused 71 pixel -- dlm lock phones --select host=rack3 --weight 2 -- true
+			refused 2 pixel -- dlm lock phones --select os=ios --disable-on-exit 1 -- true
+			refused 71 pixel -- dlm acquire phones --select os=ios; exits 1 grep 'no need' out`, []string{"a hold of its own"}},
+		"it disables only its own slot": {`
+			exits 99 pixel -- dlm lock phones --select os=ios --separate --disable-on-exit 99 -- sh -c 'exit 99'; disabled iphone
+			exits 71 pixel -- dlm lock phones --select os=ios --separate --try -- true`, []string{`disabled slot iphone`}},
+		"a loss or a signal": {`
+			both() { pixel -- bash -c 'export OUTER=$DLM_TOKEN PID=$PPID; exec dlm lock phones --select os=ios --separate -- "$@"' - \
+				sh -c "trap 'exit 0' TERM; $1; while :; do sleep 0.05; done"; }
+			clean() { idle; dirt pixel moto iphone ipad; pixel -- true; ios -- true; }
+			pixel -- true; ios -- true
+			exits 70 both 'dlm revoke phones --token $DLM_TOKEN'; clean
+			exits 70 both 'dlm revoke phones --token $OUTER'; clean
+			both 'kill $PID'; clean`, []string{"lost, the command was terminated"}},
+	})
+}
+
+// A stopped watchdog keeps dlm between the end of its job and the release for a second. A round counts
+// only if dlm was still there when it got the signal.
+func TestLateSignalLeavesSlotDirty(t *testing.T) {
+	cases := map[string]labCase{}
+	for _, signal := range []string{"TERM", "INT", "HUP", "QUIT"} {
+		cases[signal] = labCase{`
+			state() { cut -d' ' -f3 /proc/$1/stat 2>/dev/null; }
+			job='read -r _ _ _ _ watchdog _ </proc/$$/stat; kill -STOP $watchdog; echo $$ $watchdog >new; mv new pids'
+			for counts in $(yes no | head -20); do
+				rm -f pids; env --default-signal dlm lock phones --select name=pixel -- sh -c "$job" &
+				until test -e pids; do sleep 0.02; done; read -r child watchdog <pids
+				while test -e /proc/$child; do sleep 0.02; done; sleep 0.2
+				if kill -` + signal + ` $! && test "$(state $watchdog)" = T; then counts=yes; fi
+				wait $! || test $counts = no
+				if test $counts = yes; then dirty 1; echo counted; break; fi
+			done`, []string{"counted"}}
+	}
+	runLabCases(t, cases)
+}
