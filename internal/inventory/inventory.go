@@ -15,11 +15,15 @@ import (
 type Inventory struct {
 	slots   []Slot // by number; a number without a name is vacant
 	present Set
-	index   []entry // sorted
+	values  index // the names, and the attributes that are not empty
+	numbers index // those of them that a comparison can match, as sortableNumber encodes them
 	bytes   int
 }
 
-// entry says that a slot has a value that is not empty.
+// index is sorted by compareEntries.
+type index []entry
+
+// entry says that a slot has a value.
 type entry struct {
 	key, value string
 	number     int
@@ -36,15 +40,23 @@ func New(slots []Slot, size int) *Inventory {
 		v.slots[s.Number] = s
 		v.present.Add(s.Number)
 		v.bytes += s.bytes()
-		v.index = append(v.index, entry{nameKey, s.Name, s.Number})
+		v.add(entry{nameKey, s.Name, s.Number})
 		for key, value := range s.Attributes.All() {
 			if value != "" {
-				v.index = append(v.index, entry{key, value, s.Number})
+				v.add(entry{key, value, s.Number})
 			}
 		}
 	}
-	slices.SortStableFunc(v.index, compareEntries)
+	slices.SortStableFunc(v.values, compareEntries)
+	slices.SortStableFunc(v.numbers, compareEntries)
 	return v
+}
+
+func (v *Inventory) add(e entry) {
+	v.values = append(v.values, e)
+	if sortable, ok := sortableNumber(e.value); ok {
+		v.numbers = append(v.numbers, entry{e.key, sortable, e.number})
+	}
 }
 
 // Size is one more than the highest number that has ever been in use.
@@ -66,7 +78,7 @@ func (v *Inventory) At(number int) Slot {
 
 // Find returns the number of a name.
 func (v *Inventory) Find(name string) (number int, found bool) {
-	for e := range v.entriesFrom(nameKey, name) {
+	for e := range v.values.from(nameKey, name) {
 		return e.number, e.value == name
 	}
 	return 0, false
@@ -76,18 +88,34 @@ func (v *Inventory) Find(name string) (number int, found bool) {
 func (v *Inventory) Select(selector Selector) Set {
 	matches := v.present
 	for t := range selector.terms() {
-		if equal := v.withValue(t.key, t.value); t.negated {
-			matches = matches.Without(equal)
-		} else {
-			matches = matches.And(equal)
-		}
+		matches = matches.And(v.meeting(t))
 	}
 	return matches
 }
 
+func (v *Inventory) meeting(t term) Set {
+	switch t.op {
+	case equal:
+		return v.withValue(t.key, t.value)
+	case unequal:
+		return v.present.Without(v.withValue(t.key, t.value))
+	case atLeast:
+		return v.withAtLeast(t.key, t.value)
+	}
+	return v.withAtLeast(t.key, "0").Without(v.withAtLeast(t.key, t.value))
+}
+
+func (v *Inventory) withAtLeast(key, bound string) (found Set) {
+	sortable, _ := sortableNumber(bound)
+	for e := range v.numbers.from(key, sortable) {
+		found.Add(e.number)
+	}
+	return found
+}
+
 func (v *Inventory) withValue(key, value string) Set {
 	var found Set
-	for e := range v.entriesFrom(key, value) {
+	for e := range v.values.from(key, value) {
 		if value != "" && e.value != value {
 			break
 		}
@@ -99,11 +127,11 @@ func (v *Inventory) withValue(key, value string) Set {
 	return found
 }
 
-// entriesFrom yields the entries of a key, from a value on.
-func (v *Inventory) entriesFrom(key, value string) iter.Seq[entry] {
+// from yields the entries of a key, from a value on.
+func (x index) from(key, value string) iter.Seq[entry] {
 	return func(yield func(entry) bool) {
-		first, _ := slices.BinarySearchFunc(v.index, entry{key, value, 0}, compareEntries)
-		for _, e := range v.index[first:] {
+		first, _ := slices.BinarySearchFunc(x, entry{key, value, 0}, compareEntries)
+		for _, e := range x[first:] {
 			if e.key != key || !yield(e) {
 				return
 			}
