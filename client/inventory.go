@@ -45,10 +45,11 @@ func PoolNameHeld() PoolOption { return func(o *poolOptions) { o.nameHeld = true
 func PoolDryRun() PoolOption { return func(o *poolOptions) { o.dryRun = true } }
 
 // ApplyInventory defines a pool of named slots, or replaces its inventory, in one change. A name keeps
-// its number, and stays disabled or clean. New slots are dirty. [Client.GetPool] returns the inventory.
+// its number, and stays disabled. New and changed slots are dirty. [Client.GetPool] returns the inventory.
 //
 // It returns [ErrInUse] if it would change or remove a held slot: disable the slot, and wait for its
-// release. It returns [ErrUnsupported] until all servers run release 0.10.
+// release. Under an exclusive hold of the pool, it may change attributes, once all servers run release
+// 0.11. It returns [ErrUnsupported] until all servers run release 0.10.
 func (c *Client) ApplyInventory(ctx context.Context, pool string, slots []SlotSpec, opts ...PoolOption) (Applied, error) {
 	what := fmt.Sprintf("apply the inventory of %q", pool)
 	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_APPLY}

@@ -15,12 +15,16 @@ type Slot struct {
 	Number     uint64
 	Name       string
 	Attributes map[string]string
-	// Dirty is true unless the previous holder called [Lock.MarkClean] before it released the slot.
+	// Dirty is true unless the previous holder called [Lock.MarkClean] before it released the slot. It is
+	// also true if the slot has been enabled since, or has got other attributes.
 	Dirty bool
 }
 
 // Select is like [Pool], but takes only named slots that meet all terms of a selector, such as
 // "os=android,name!=pixel-a". A missing attribute counts as empty. [Lock.NamedSlots] returns the slots.
+//
+// The terms "version>=13" and "version<17.5" compare numbers separated by dots, part by part. Any other
+// value matches neither. Until all servers run release 0.11, they fail with [ErrUnsupported].
 //
 // The call fails with [ErrPermits] if too few slots match, and waits while they are disabled. It takes
 // one pool. With [Reentrant], it fails with [ErrAlreadyHeld] if the session holds only other slots.

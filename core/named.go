@@ -11,10 +11,12 @@ import (
 // changes the inventory, and named_queue.go grants slots by the rule of package claims.
 //
 // Each slot of a hold is a SlotRange of its own, with the slot's description as of the grant. A held
-// slot cannot be edited, so the description stays true, and every response that lists the hold has it.
+// slot cannot be edited, so the description stays true, and every response that lists the hold has it. An
+// exclusive hold describes no slots, so their attributes may change under it.
 //
 // A grant marks its slots dirty, and only the release of a valid hold can mark them clean. So any
-// other end of a hold leaves them dirty, without further code.
+// other end of a hold leaves them dirty, without further code. An operator's change can also make a slot
+// dirty (distrust). If the slot is held then, a clean release still counts.
 
 // namedSlots is the state that a named pool adds to a pool.
 type namedSlots struct {
@@ -69,6 +71,14 @@ func (n *namedSlots) describe(slots inventory.Set) (ranges []*dlmv1.SlotRange) {
 		ranges = append(ranges, slotMessage(n.inventory.At(number), !n.clean.Has(uint64(number))))
 	}
 	return ranges
+}
+
+// distrust marks slots dirty that were enabled or got other attributes, because their devices may have
+// been repaired or replaced. n is nil in a pool without names.
+func (c *Core) distrust(n *namedSlots, slots inventory.Set) {
+	if n != nil && c.version >= Version10 {
+		n.clean = n.clean.Without(slots)
+	}
 }
 
 // withoutAttributes returns a hold's slots as the history stores them.

@@ -135,6 +135,8 @@ func (c *Core) checkEditedHolds(e *inventoryEdit) rejection {
 		return rejection{}
 	case e.isFirst():
 		return c.checkFirstNames(e)
+	case c.version >= Version10 && c.locks.anyHold(e.lock).mode == dlmv1.Mode_MODE_EXCLUSIVE:
+		return checkExclusiveEdit(e)
 	}
 	held := c.occupied(e.lock).And(e.diff.Changed.Or(e.diff.Removed))
 	if held.Empty() {
@@ -142,6 +144,15 @@ func (c *Core) checkEditedHolds(e *inventoryEdit) rejection {
 	}
 	const format = "cannot change or remove %s while held; 'dlm pools disable --wait' drains a slot"
 	return rejectionf(dlmv1.Reason_REASON_IN_USE, format, e.pool.slotsText(held))
+}
+
+// checkExclusiveEdit is checkEditedHolds for an exclusive hold, whose holder may be using any slot.
+func checkExclusiveEdit(e *inventoryEdit) rejection {
+	if e.diff.Removed.Empty() {
+		return rejection{}
+	}
+	const format = "cannot remove %s while an exclusive hold has the whole pool; only attributes can change under it"
+	return rejectionf(dlmv1.Reason_REASON_IN_USE, format, e.pool.slotsText(e.diff.Removed))
 }
 
 // checkFirstNames is checkEditedHolds for holders that know their slots only by number.
@@ -211,6 +222,7 @@ func (c *Core) commitEdit(e *inventoryEdit) {
 		clean = p.named.clean.And(staying)
 	}
 	c.setInventory(p, e.after, clean)
+	c.distrust(p.named, e.diff.Changed)
 	if e.lock == nil {
 		return
 	}

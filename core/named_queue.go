@@ -30,6 +30,15 @@ func checkSelector(m *dlmv1.Acquire) rejection {
 	return rejection{}
 }
 
+// refuseComparisons completes checkSelector for entries before Version10. A leader of that time logged an
+// invalid selector if the acquire also exceeded a limit, which may have been raised since. m may be nil.
+func refuseComparisons(m *dlmv1.Acquire) rejection {
+	if inventory.Selector(m.GetSelector()).Compares() {
+		return invalid("the selector has a term that is neither KEY=VALUE nor KEY!=VALUE")
+	}
+	return rejection{}
+}
+
 // tooFewMatches rejects an acquire for which the inventory has too few slots. Disabled ones count, because
 // a waiter that lacks them delays nobody.
 func tooFewMatches(q *claims.Queue[*waiter], d claims.Demand) rejection {
@@ -150,7 +159,9 @@ func (e *explainer) namedObstacle(n *namedSlots, w *waiter) *dlmv1.Obstacle {
 
 	occupied := e.c.occupied(l)
 	own, needed := n.shortfall(d, occupied), n.usable(d)
-	o.MissingSlots = own.missingSlots
+	if own.missingSlots > 0 {
+		o.MissingSlots, o.Shortage = own.missingSlots, n.shortage(d)
+	}
 	if own == (shortfall{}) { // so the claim on a free slot is what matters
 		needed = needed.Without(occupied)
 		o.OnlyBehind = l.delay == nil

@@ -81,8 +81,8 @@ func TestWaiterWithoutEnoughSlotsClaimsNothing(t *testing.T) {
 	x.do(s, selecting("os=android", 1))
 	x.do(s, disableNames("a"))
 	x.wantPool("[0 1], 1 draining, 1 waiting")
-	if x.c.Pools()[0].Blocked() {
-		t.Error("the pool counts as blocked")
+	if x.c.Pools()[0].MissingSlots != 0 {
+		t.Error("the pool counts as granting nothing")
 	}
 }
 
@@ -146,8 +146,8 @@ func TestApplyKeepsNumbersAndMarks(t *testing.T) {
 		op.DryRun = dry
 		x.wantNames(x.do(s, op).Slots, "1b 2c 1b 3d")
 	}
-	x.wantInventory("0a 1b 3d*")
-	x.wantNames(x.do(s, fromPool(0, 2)).GetSlots(), "1b 3d*")
+	x.wantInventory("0a 1b* 3d*")
+	x.wantNames(x.do(s, fromPool(0, 2)).GetSlots(), "1b* 3d*")
 	x.wantPool("[1 3], 0 draining, 0 waiting")
 	x.want(x.do(s, disable("p", 2, "")), dlmv1.Reason_REASON_NOT_FOUND)
 	x.want(x.do(s, setSize("p", 2)), dlmv1.Reason_REASON_INVALID)
@@ -167,7 +167,9 @@ func TestHeldSlotIsNotEdited(t *testing.T) {
 			x, s := newLab(t)
 			hold(x, s)
 			x.want(x.do(s, pruning(phones[1:]...)), inUse)
-			x.want(x.do(s, inventoryOf("a os=ios", phones[1], phones[2])), inUse)
+			if name != "exclusive" { // see TestAttributesChangeUnderAnExclusiveHold
+				x.want(x.do(s, inventoryOf("a os=ios", phones[1], phones[2])), inUse)
+			}
 			x.want(x.do(s, inventoryOf(append([]string{"d"}, phones...)...)), ok)
 		})
 	}

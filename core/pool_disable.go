@@ -18,7 +18,7 @@ func (c *Core) changeService(s *session, p *pool, op *dlmv1.ChangePool) (change 
 	case f.reason != dlmv1.Reason_REASON_OK:
 		return "", f
 	case op.Kind == dlmv1.ChangePool_KIND_ENABLE:
-		return p.enable(slots), f
+		return c.enableSlots(p, slots), f
 	}
 	n, added := c.pools.disabledSlots(), slots.Without(p.disabledSet()).Len()
 	if p.named == nil && n+added > dlmv1.MaxDisabledSlots {
@@ -63,13 +63,14 @@ func (p *pool) disabledSet() (slots inventory.Set) {
 	return slots
 }
 
-func (p *pool) enable(slots inventory.Set) (change string) {
+func (c *Core) enableSlots(p *pool, slots inventory.Set) (change string) {
 	slots = slots.And(p.disabledSet())
 	if slots.Empty() {
 		return ""
 	}
 	p.disabled = slices.DeleteFunc(p.disabled, func(d *dlmv1.DisabledSlot) bool { return slots.Has(d.Slot) })
 	p.updateClaims()
+	c.distrust(p.named, slots)
 	return p.slotsText(slots) + " enabled"
 }
 

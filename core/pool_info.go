@@ -47,6 +47,7 @@ func (c *Core) poolInfo(p *pool) *dlmv1.PoolInfo {
 	if p.named != nil {
 		info.Named = true
 		info.Vacant = rangesOf(inventory.Below(p.size).Without(p.named.inventory.Present()))
+		p.named.addShortages(info)
 	}
 	l := c.locks.byName[p.name]
 	if l == nil {

@@ -75,6 +75,18 @@ func errOtherSlots(selector string) error {
 	}
 }
 
+// lacksComparisons reports whether an acquire was refused because the cluster does not know its selector's
+// operators. A leader of release 0.10 takes them for a syntax error.
+func (e *Engine) lacksComparisons(r *request, a *dlmv1.Answer) bool {
+	if r.op.NeededVersion() < dlmv1.ComparisonsVersion {
+		return false
+	}
+	if a.GetReason() == dlmv1.Reason_REASON_INVALID {
+		return e.batchVersion < dlmv1.ComparisonsVersion
+	}
+	return a.GetReason() == dlmv1.Reason_REASON_UNSUPPORTED
+}
+
 // NamedSlotsUnsupported is PoolsUnsupported for a request about named slots.
 func NamedSlotsUnsupported(a *dlmv1.Answer) *Error {
 	const detail = "named slots are not available until all servers run 0.10 or later, " +

@@ -10,7 +10,10 @@ func PoolsUnsupported(a *dlmv1.Answer) *Error {
 }
 
 // acquireError is answerError for the answer to an acquire.
-func (r *request) acquireError(a *dlmv1.Answer) error {
+func (e *Engine) acquireError(r *request, a *dlmv1.Answer) error {
+	if e.lacksComparisons(r, a) {
+		return &Error{Reason: dlmv1.Reason_REASON_UNSUPPORTED, Detail: dlmv1.ComparisonsUnsupported, Answer: a}
+	}
 	if a.GetReason() == dlmv1.Reason_REASON_UNSUPPORTED && r.op.GetAcquire().GetSelector() != "" {
 		return NamedSlotsUnsupported(a)
 	}

@@ -44,7 +44,7 @@ type overviewOut struct {
 	Queues    []lockInfo     `json:"longest_queues" doc:"Up to five locks with the most waiters. Of equally long queues, the one with the shortest wait is first."`
 	Stuck     []stuckHold    `json:"stuck" doc:"Holds that made a try fail in the last 25 hours, when they were over an hour old. Newest first."`
 	FullPools []*poolInfo    `json:"full_pools" doc:"Pools without a free slot, in order of name."`
-	Blocked   []*poolInfo    `json:"blocked_pools" doc:"Pools with a free slot whose next waiter needs more slots than are in service, in order of name."`
+	Blocked   []*poolInfo    `json:"blocked_pools" doc:"Named pools with shortages, and other pools with a free slot whose next waiter needs more slots than are in service, in order of name."`
 	Losses    []agedLoss     `json:"losses" doc:"The latest losses, newest first."`
 	partialOut
 

@@ -17,6 +17,8 @@ type obstacle struct {
 	DelaySecs         float64 `json:"delay_seconds,omitempty" doc:"Remaining lock-delay."`
 	MissingSlots      uint64  `json:"missing_slots,omitempty" doc:"Number of slots that this waiter needs beyond those in service for it."`
 	MissingSlotsAhead uint64  `json:"missing_slots_ahead,omitempty" doc:"The same for the waiter in behind."`
+
+	Shortage *shortage `json:"shortage,omitempty" doc:"In a named pool, the cause of missing_slots."`
 }
 
 func explainedWaiterOf(w *dlmv1.Waiter, why *dlmv1.WaitExplanation, stamp uint64) party {
@@ -42,6 +44,7 @@ func obstacleOf(o *dlmv1.Obstacle, stamp uint64) obstacle {
 		Lock: o.GetLock(), Holders: []party{}, UnlistedHolders: o.GetUnlistedHolders(),
 		DelaySecs: secs(stamp, o.GetDelayedUntil()), OnlyBehind: o.GetOnlyBehind(),
 		MissingSlots: o.GetMissingSlots(), MissingSlotsAhead: o.GetMissingSlotsAhead(),
+		Shortage: shortageOf(o.GetShortage()),
 	}
 	if o.GetBehind() != nil {
 		v.Behind = new(waiterOf(o.GetBehind(), stamp))

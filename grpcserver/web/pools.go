@@ -17,11 +17,36 @@ type poolInfo struct {
 	Disabled  []disabledSlot `json:"disabled" doc:"Disabled slots, in ascending order. Within a lock, they have only their numbers."`
 
 	MissingSlots uint64 `json:"missing_slots,omitempty" doc:"Number of slots that the next waiter needs beyond those in service for it."`
-	Blocked      bool   `json:"blocked,omitempty" doc:"True if slots are free, but none is granted because of missing_slots."`
+	Blocked      bool   `json:"blocked,omitempty" doc:"True if the pool has shortages, or if slots are free, but none is granted because of missing_slots."`
 
-	Named     bool        `json:"named,omitempty" doc:"True if the pool has an inventory. It is then never blocked."`
+	Shortages         []*shortage `json:"shortages,omitempty" doc:"In a named pool, the groups of waiters that have too few matches in service. The 8 with the oldest waiters, in that order."`
+	UnlistedShortages uint64      `json:"unlisted_shortages,omitempty" doc:"Number of further shortages."`
+	ShortWaiters      uint64      `json:"short_waiters,omitempty" doc:"Number of waiters of all shortages."`
+
+	Named     bool        `json:"named,omitempty" doc:"True if the pool has an inventory. It then has shortages instead of missing_slots."`
 	Inventory []namedSlot `json:"inventory,omitempty" doc:"The named slots, in ascending order. Absent within a lock and in the overview."`
 	Vacant    []uint64    `json:"vacant,omitempty" doc:"In a named pool, the numbers below the size that have no slot."`
+}
+
+type shortage struct {
+	Selector      string   `json:"selector,omitempty" doc:"The waiters' selector. Absent if they take any slot."`
+	SlotsBelow    uint64   `json:"slots_below,omitempty" doc:"Present if they can get only slots below this number."`
+	Needed        uint64   `json:"needed" doc:"Number of slots that each of them needs."`
+	InService     uint64   `json:"in_service" doc:"Number of matching slots in service, held or free. It is less than needed."`
+	Waiters       uint64   `json:"waiters" doc:"Number of these waiters."`
+	Disabled      []uint64 `json:"disabled" doc:"The matching slots that are disabled, in ascending order."`
+	DisabledNames []string `json:"disabled_names" doc:"The names of the first 10 of those."`
+}
+
+// shortageOf returns nil if there is none.
+func shortageOf(s *dlmv1.Shortage) *shortage {
+	if s == nil {
+		return nil
+	}
+	return &shortage{
+		Selector: s.GetSelector(), SlotsBelow: s.GetSlotsBelow(), Needed: s.GetNeeded(), InService: s.GetInService(),
+		Waiters: s.GetWaiters(), Disabled: s.GetDisabled(), DisabledNames: s.GetDisabledNames(),
+	}
 }
 
 type disabledSlot struct {
@@ -42,7 +67,11 @@ func poolOf(p *dlmv1.PoolInfo) *poolInfo {
 		Draining: p.GetDraining(), Waiters: p.GetWaiters(), Exclusive: p.GetExclusive(),
 		Held: append([]uint64{}, dlmv1.SlotNumbers(p.GetHeld())...), Disabled: []disabledSlot{},
 		MissingSlots: p.GetMissingSlots(), Blocked: p.Blocked(),
+		UnlistedShortages: p.GetUnlistedShortages(), ShortWaiters: p.GetShortWaiters(),
 		Named: p.GetNamed(), Inventory: namedSlotsOf(p.GetInventory()), Vacant: dlmv1.SlotNumbers(p.GetVacant()),
+	}
+	for _, s := range p.GetShortages() {
+		v.Shortages = append(v.Shortages, shortageOf(s))
 	}
 	for _, d := range p.GetDisabled() {
 		v.Disabled = append(v.Disabled, disabledSlot{
@@ -105,6 +134,9 @@ func poolPage(pools []*dlmv1.PoolInfo) []*poolInfo {
 		info := poolOf(p)
 		page = append(page, info)
 		slots += len(info.Held) + len(info.Vacant) + len(info.Inventory)
+		for _, s := range info.Shortages {
+			slots += len(s.Disabled)
+		}
 		if slots >= pageSlots {
 			break
 		}

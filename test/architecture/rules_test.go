@@ -246,6 +246,9 @@ var rules = []rule{
 		pkg: "dlm/test/kit/postgres", why: "what runs a database knows nothing of locks",
 	},
 	{
+		pkg: "dlm/test/kit/selectorcases", why: "it reads a table for the tests of any layer",
+	},
+	{
 		pkg: "dlm/test/kit/seeded", why: "a seed for rapid, and nothing else",
 		ours: []string{"dlm/test/kit/testsize"}, theirs: []string{"pgregory.net/rapid"},
 	},

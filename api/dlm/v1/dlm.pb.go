@@ -1307,6 +1307,10 @@ type Acquire struct {
 	// attribute counts as empty. At most 1024 bytes. Requires `pool`, and excludes `also` and `replaces`.
 	// If fewer slots match than `weight`, the acquire fails with REASON_OTHER_PERMITS, and `limit` is their
 	// number. Since Batch.version 9.
+	//
+	// Since Batch.version 10, a term may also be KEY>=BOUND or KEY<BOUND. These compare numbers separated
+	// by dots, part by part: 17.10 is above 17.5, and 13 equals 13.0. Any other value matches neither, and
+	// any other bound is invalid. The operator directly follows the key.
 	Selector      string `protobuf:"bytes,16,opt,name=selector,proto3" json:"selector,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4901,7 +4905,7 @@ type BrowseAnswer struct {
 	StuckHolds uint64 `protobuf:"varint,12,opt,name=stuck_holds,json=stuckHolds,proto3" json:"stuck_holds,omitempty"`
 	// Those holds, newest first. Their locks have only a name.
 	Stuck []*SessionLock `protobuf:"bytes,13,rep,name=stuck,proto3" json:"stuck,omitempty"`
-	// The number of blocked pools; see PoolInfo.missing_slots. None of them counts as full.
+	// The number of blocked pools; see PoolInfo.missing_slots and shortages. None of them counts as full.
 	BlockedPools uint64 `protobuf:"varint,14,opt,name=blocked_pools,json=blockedPools,proto3" json:"blocked_pools,omitempty"`
 	// Those pools, in order of name.
 	Blocked       []*PoolInfo `protobuf:"bytes,15,rep,name=blocked,proto3" json:"blocked,omitempty"`
@@ -5219,12 +5223,18 @@ type PoolInfo struct {
 	MissingSlots uint64 `protobuf:"varint,10,opt,name=missing_slots,json=missingSlots,proto3" json:"missing_slots,omitempty"`
 	// The stamp at which the lock-delay ends. 0 if there is none.
 	DelayedUntil uint64 `protobuf:"varint,11,opt,name=delayed_until,json=delayedUntil,proto3" json:"delayed_until,omitempty"`
-	// The pool has an inventory. It is then never blocked, so missing_slots is 0.
+	// The pool has an inventory. missing_slots is then 0, and the pool is blocked if it has shortages.
 	Named bool `protobuf:"varint,12,opt,name=named,proto3" json:"named,omitempty"`
 	// The numbers below the size that the inventory lacks. They are not in service.
 	Vacant []*SlotRange `protobuf:"bytes,13,rep,name=vacant,proto3" json:"vacant,omitempty"`
 	// In ascending order. Only ListPools returns it.
-	Inventory     []*SlotRange `protobuf:"bytes,14,rep,name=inventory,proto3" json:"inventory,omitempty"`
+	Inventory []*SlotRange `protobuf:"bytes,14,rep,name=inventory,proto3" json:"inventory,omitempty"`
+	// In a named pool, also a full or paused one: the 8 shortages with the oldest waiters, in that order.
+	Shortages []*Shortage `protobuf:"bytes,15,rep,name=shortages,proto3" json:"shortages,omitempty"`
+	// The number of further shortages.
+	UnlistedShortages uint64 `protobuf:"varint,16,opt,name=unlisted_shortages,json=unlistedShortages,proto3" json:"unlisted_shortages,omitempty"`
+	// The number of waiters of all shortages.
+	ShortWaiters  uint64 `protobuf:"varint,17,opt,name=short_waiters,json=shortWaiters,proto3" json:"short_waiters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5357,6 +5367,127 @@ func (x *PoolInfo) GetInventory() []*SlotRange {
 	return nil
 }
 
+func (x *PoolInfo) GetShortages() []*Shortage {
+	if x != nil {
+		return x.Shortages
+	}
+	return nil
+}
+
+func (x *PoolInfo) GetUnlistedShortages() uint64 {
+	if x != nil {
+		return x.UnlistedShortages
+	}
+	return 0
+}
+
+func (x *PoolInfo) GetShortWaiters() uint64 {
+	if x != nil {
+		return x.ShortWaiters
+	}
+	return 0
+}
+
+// Shortage describes the waiters of a named pool that ask for the same, and have too few matches in
+// service. No release helps them, but enabling slots does. They delay no other waiter.
+type Shortage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if they take any slot.
+	Selector string `protobuf:"bytes,1,opt,name=selector,proto3" json:"selector,omitempty"`
+	// The number of slots that each of them needs.
+	Needed uint64 `protobuf:"varint,2,opt,name=needed,proto3" json:"needed,omitempty"`
+	// The number of matches in service, held or free. It is less than `needed`.
+	InService uint64 `protobuf:"varint,3,opt,name=in_service,json=inService,proto3" json:"in_service,omitempty"`
+	Waiters   uint64 `protobuf:"varint,4,opt,name=waiters,proto3" json:"waiters,omitempty"`
+	// The matches that are disabled, in ascending order. They are enough to end the shortage.
+	Disabled []uint64 `protobuf:"varint,5,rep,packed,name=disabled,proto3" json:"disabled,omitempty"`
+	// The names of the first 10 of those.
+	DisabledNames []string `protobuf:"bytes,6,rep,name=disabled_names,json=disabledNames,proto3" json:"disabled_names,omitempty"`
+	// As in Waiter.
+	SlotsBelow    uint64 `protobuf:"varint,7,opt,name=slots_below,json=slotsBelow,proto3" json:"slots_below,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Shortage) Reset() {
+	*x = Shortage{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shortage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shortage) ProtoMessage() {}
+
+func (x *Shortage) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shortage.ProtoReflect.Descriptor instead.
+func (*Shortage) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *Shortage) GetSelector() string {
+	if x != nil {
+		return x.Selector
+	}
+	return ""
+}
+
+func (x *Shortage) GetNeeded() uint64 {
+	if x != nil {
+		return x.Needed
+	}
+	return 0
+}
+
+func (x *Shortage) GetInService() uint64 {
+	if x != nil {
+		return x.InService
+	}
+	return 0
+}
+
+func (x *Shortage) GetWaiters() uint64 {
+	if x != nil {
+		return x.Waiters
+	}
+	return 0
+}
+
+func (x *Shortage) GetDisabled() []uint64 {
+	if x != nil {
+		return x.Disabled
+	}
+	return nil
+}
+
+func (x *Shortage) GetDisabledNames() []string {
+	if x != nil {
+		return x.DisabledNames
+	}
+	return nil
+}
+
+func (x *Shortage) GetSlotsBelow() uint64 {
+	if x != nil {
+		return x.SlotsBelow
+	}
+	return 0
+}
+
 type DisabledSlot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Slot  uint64                 `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"`
@@ -5372,7 +5503,7 @@ type DisabledSlot struct {
 
 func (x *DisabledSlot) Reset() {
 	*x = DisabledSlot{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5384,7 +5515,7 @@ func (x *DisabledSlot) String() string {
 func (*DisabledSlot) ProtoMessage() {}
 
 func (x *DisabledSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5397,7 +5528,7 @@ func (x *DisabledSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisabledSlot.ProtoReflect.Descriptor instead.
 func (*DisabledSlot) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DisabledSlot) GetSlot() uint64 {
@@ -5446,7 +5577,7 @@ type ListMembers struct {
 
 func (x *ListMembers) Reset() {
 	*x = ListMembers{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5458,7 +5589,7 @@ func (x *ListMembers) String() string {
 func (*ListMembers) ProtoMessage() {}
 
 func (x *ListMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5471,7 +5602,7 @@ func (x *ListMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembers.ProtoReflect.Descriptor instead.
 func (*ListMembers) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
 }
 
 // GetRights reads the permissions, or checks one permission if `verb` is set.
@@ -5492,7 +5623,7 @@ type GetRights struct {
 
 func (x *GetRights) Reset() {
 	*x = GetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5504,7 +5635,7 @@ func (x *GetRights) String() string {
 func (*GetRights) ProtoMessage() {}
 
 func (x *GetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5517,7 +5648,7 @@ func (x *GetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRights.ProtoReflect.Descriptor instead.
 func (*GetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GetRights) GetWho() string {
@@ -5587,7 +5718,7 @@ type ReadAnswer struct {
 
 func (x *ReadAnswer) Reset() {
 	*x = ReadAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5599,7 +5730,7 @@ func (x *ReadAnswer) String() string {
 func (*ReadAnswer) ProtoMessage() {}
 
 func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5612,7 +5743,7 @@ func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAnswer.ProtoReflect.Descriptor instead.
 func (*ReadAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReadAnswer) GetId() uint64 {
@@ -5834,7 +5965,7 @@ type LockInfo struct {
 
 func (x *LockInfo) Reset() {
 	*x = LockInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5846,7 +5977,7 @@ func (x *LockInfo) String() string {
 func (*LockInfo) ProtoMessage() {}
 
 func (x *LockInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5859,7 +5990,7 @@ func (x *LockInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockInfo.ProtoReflect.Descriptor instead.
 func (*LockInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LockInfo) GetLock() string {
@@ -5976,7 +6107,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5988,7 +6119,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6001,7 +6132,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -6146,7 +6277,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6158,7 +6289,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6171,7 +6302,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -6290,7 +6421,7 @@ type WaitExplanation struct {
 
 func (x *WaitExplanation) Reset() {
 	*x = WaitExplanation{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6302,7 +6433,7 @@ func (x *WaitExplanation) String() string {
 func (*WaitExplanation) ProtoMessage() {}
 
 func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6315,7 +6446,7 @@ func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExplanation.ProtoReflect.Descriptor instead.
 func (*WaitExplanation) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WaitExplanation) GetObstacles() []*Obstacle {
@@ -6366,14 +6497,16 @@ type Obstacle struct {
 	// The same for the waiter in `behind`.
 	MissingSlotsAhead uint64 `protobuf:"varint,7,opt,name=missing_slots_ahead,json=missingSlotsAhead,proto3" json:"missing_slots_ahead,omitempty"`
 	// This waiter could have the lock if it were next, so `holders` are only in the way of `behind`.
-	OnlyBehind    bool `protobuf:"varint,8,opt,name=only_behind,json=onlyBehind,proto3" json:"only_behind,omitempty"`
+	OnlyBehind bool `protobuf:"varint,8,opt,name=only_behind,json=onlyBehind,proto3" json:"only_behind,omitempty"`
+	// In a named pool, if missing_slots is not 0: the shortage to which this waiter belongs.
+	Shortage      *Shortage `protobuf:"bytes,9,opt,name=shortage,proto3" json:"shortage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Obstacle) Reset() {
 	*x = Obstacle{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6385,7 +6518,7 @@ func (x *Obstacle) String() string {
 func (*Obstacle) ProtoMessage() {}
 
 func (x *Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6398,7 +6531,7 @@ func (x *Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Obstacle.ProtoReflect.Descriptor instead.
 func (*Obstacle) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Obstacle) GetLock() string {
@@ -6457,6 +6590,13 @@ func (x *Obstacle) GetOnlyBehind() bool {
 	return false
 }
 
+func (x *Obstacle) GetShortage() *Shortage {
+	if x != nil {
+		return x.Shortage
+	}
+	return nil
+}
+
 type SessionInfo struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Session         uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -6475,7 +6615,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6487,7 +6627,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6500,7 +6640,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SessionInfo) GetSession() uint64 {
@@ -6589,7 +6729,7 @@ type FileInfo struct {
 
 func (x *FileInfo) Reset() {
 	*x = FileInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6601,7 +6741,7 @@ func (x *FileInfo) String() string {
 func (*FileInfo) ProtoMessage() {}
 
 func (x *FileInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6614,7 +6754,7 @@ func (x *FileInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileInfo.ProtoReflect.Descriptor instead.
 func (*FileInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FileInfo) GetFile() string {
@@ -6706,7 +6846,7 @@ type MemberInfo struct {
 
 func (x *MemberInfo) Reset() {
 	*x = MemberInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6718,7 +6858,7 @@ func (x *MemberInfo) String() string {
 func (*MemberInfo) ProtoMessage() {}
 
 func (x *MemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6731,7 +6871,7 @@ func (x *MemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberInfo.ProtoReflect.Descriptor instead.
 func (*MemberInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *MemberInfo) GetMember() *Member {
@@ -6893,7 +7033,7 @@ type DownloadProgress struct {
 
 func (x *DownloadProgress) Reset() {
 	*x = DownloadProgress{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6905,7 +7045,7 @@ func (x *DownloadProgress) String() string {
 func (*DownloadProgress) ProtoMessage() {}
 
 func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6918,7 +7058,7 @@ func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadProgress.ProtoReflect.Descriptor instead.
 func (*DownloadProgress) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DownloadProgress) GetReceivedBytes() uint64 {
@@ -6957,7 +7097,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6969,7 +7109,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6982,7 +7122,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Status) GetClusterId() []byte {
@@ -7087,7 +7227,7 @@ type ClientFrame struct {
 
 func (x *ClientFrame) Reset() {
 	*x = ClientFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7099,7 +7239,7 @@ func (x *ClientFrame) String() string {
 func (*ClientFrame) ProtoMessage() {}
 
 func (x *ClientFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7112,7 +7252,7 @@ func (x *ClientFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientFrame.ProtoReflect.Descriptor instead.
 func (*ClientFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ClientFrame) GetRequests() []*Request {
@@ -7143,7 +7283,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7295,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7308,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ServerFrame) GetHello() *Hello {
@@ -7237,7 +7377,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7249,7 +7389,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7262,7 +7402,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Hello) GetClusterId() []byte {
@@ -7363,7 +7503,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7375,7 +7515,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7388,7 +7528,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *BackupRequest) GetConfirmationKey() uint64 {
@@ -7417,7 +7557,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7429,7 +7569,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7442,7 +7582,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -7477,7 +7617,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7489,7 +7629,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7502,7 +7642,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -7567,7 +7707,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7579,7 +7719,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7592,7 +7732,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -7621,7 +7761,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7633,7 +7773,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7646,7 +7786,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -7672,7 +7812,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7684,7 +7824,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7697,7 +7837,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -7721,7 +7861,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7733,7 +7873,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7746,7 +7886,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -7773,7 +7913,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7785,7 +7925,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7798,7 +7938,7 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
@@ -7818,7 +7958,7 @@ type Close_Hold struct {
 
 func (x *Close_Hold) Reset() {
 	*x = Close_Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7830,7 +7970,7 @@ func (x *Close_Hold) String() string {
 func (*Close_Hold) ProtoMessage() {}
 
 func (x *Close_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7875,7 +8015,7 @@ type ChangePool_Slot struct {
 
 func (x *ChangePool_Slot) Reset() {
 	*x = ChangePool_Slot{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7887,7 +8027,7 @@ func (x *ChangePool_Slot) String() string {
 func (*ChangePool_Slot) ProtoMessage() {}
 
 func (x *ChangePool_Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7937,7 +8077,7 @@ type Browse_Ranking struct {
 
 func (x *Browse_Ranking) Reset() {
 	*x = Browse_Ranking{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7949,7 +8089,7 @@ func (x *Browse_Ranking) String() string {
 func (*Browse_Ranking) ProtoMessage() {}
 
 func (x *Browse_Ranking) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8413,7 +8553,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x04R\x05limit\x12\x12\n" +
-	"\x04pool\x18\x04 \x01(\tR\x04pool\"\xd0\x03\n" +
+	"\x04pool\x18\x04 \x01(\tR\x04pool\"\xd4\x04\n" +
 	"\bPoolInfo\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x1d\n" +
@@ -8430,7 +8570,20 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\rdelayed_until\x18\v \x01(\x04R\fdelayedUntil\x12\x14\n" +
 	"\x05named\x18\f \x01(\bR\x05named\x12)\n" +
 	"\x06vacant\x18\r \x03(\v2\x11.dlm.v1.SlotRangeR\x06vacant\x12/\n" +
-	"\tinventory\x18\x0e \x03(\v2\x11.dlm.v1.SlotRangeR\tinventory\"\x87\x01\n" +
+	"\tinventory\x18\x0e \x03(\v2\x11.dlm.v1.SlotRangeR\tinventory\x12.\n" +
+	"\tshortages\x18\x0f \x03(\v2\x10.dlm.v1.ShortageR\tshortages\x12-\n" +
+	"\x12unlisted_shortages\x18\x10 \x01(\x04R\x11unlistedShortages\x12#\n" +
+	"\rshort_waiters\x18\x11 \x01(\x04R\fshortWaiters\"\xdb\x01\n" +
+	"\bShortage\x12\x1a\n" +
+	"\bselector\x18\x01 \x01(\tR\bselector\x12\x16\n" +
+	"\x06needed\x18\x02 \x01(\x04R\x06needed\x12\x1d\n" +
+	"\n" +
+	"in_service\x18\x03 \x01(\x04R\tinService\x12\x18\n" +
+	"\awaiters\x18\x04 \x01(\x04R\awaiters\x12\x1a\n" +
+	"\bdisabled\x18\x05 \x03(\x04R\bdisabled\x12%\n" +
+	"\x0edisabled_names\x18\x06 \x03(\tR\rdisabledNames\x12\x1f\n" +
+	"\vslots_below\x18\a \x01(\x04R\n" +
+	"slotsBelow\"\x87\x01\n" +
 	"\fDisabledSlot\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\x04R\x04slot\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x19\n" +
@@ -8528,7 +8681,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tobstacles\x18\x01 \x03(\v2\x10.dlm.v1.ObstacleR\tobstacles\x12\x16\n" +
 	"\x06hidden\x18\x02 \x01(\bR\x06hidden\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x14\n" +
-	"\x05place\x18\x04 \x01(\x04R\x05place\"\xb6\x02\n" +
+	"\x05place\x18\x04 \x01(\x04R\x05place\"\xe4\x02\n" +
 	"\bObstacle\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12&\n" +
 	"\x06behind\x18\x02 \x01(\v2\x0e.dlm.v1.WaiterR\x06behind\x12(\n" +
@@ -8538,7 +8691,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\rmissing_slots\x18\x06 \x01(\x04R\fmissingSlots\x12.\n" +
 	"\x13missing_slots_ahead\x18\a \x01(\x04R\x11missingSlotsAhead\x12\x1f\n" +
 	"\vonly_behind\x18\b \x01(\bR\n" +
-	"onlyBehind\"\x91\x02\n" +
+	"onlyBehind\x12,\n" +
+	"\bshortage\x18\t \x01(\v2\x10.dlm.v1.ShortageR\bshortage\"\x91\x02\n" +
 	"\vSessionInfo\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x1a\n" +
@@ -8707,7 +8861,7 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
@@ -8764,34 +8918,35 @@ var file_dlm_v1_dlm_proto_goTypes = []any{
 	(*SessionLock)(nil),          // 52: dlm.v1.SessionLock
 	(*ListPools)(nil),            // 53: dlm.v1.ListPools
 	(*PoolInfo)(nil),             // 54: dlm.v1.PoolInfo
-	(*DisabledSlot)(nil),         // 55: dlm.v1.DisabledSlot
-	(*ListMembers)(nil),          // 56: dlm.v1.ListMembers
-	(*GetRights)(nil),            // 57: dlm.v1.GetRights
-	(*ReadAnswer)(nil),           // 58: dlm.v1.ReadAnswer
-	(*LockInfo)(nil),             // 59: dlm.v1.LockInfo
-	(*Holder)(nil),               // 60: dlm.v1.Holder
-	(*Waiter)(nil),               // 61: dlm.v1.Waiter
-	(*WaitExplanation)(nil),      // 62: dlm.v1.WaitExplanation
-	(*Obstacle)(nil),             // 63: dlm.v1.Obstacle
-	(*SessionInfo)(nil),          // 64: dlm.v1.SessionInfo
-	(*FileInfo)(nil),             // 65: dlm.v1.FileInfo
-	(*MemberInfo)(nil),           // 66: dlm.v1.MemberInfo
-	(*DownloadProgress)(nil),     // 67: dlm.v1.DownloadProgress
-	(*Status)(nil),               // 68: dlm.v1.Status
-	(*ClientFrame)(nil),          // 69: dlm.v1.ClientFrame
-	(*ServerFrame)(nil),          // 70: dlm.v1.ServerFrame
-	(*Hello)(nil),                // 71: dlm.v1.Hello
-	(*BackupRequest)(nil),        // 72: dlm.v1.BackupRequest
-	(*BackupPart)(nil),           // 73: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 74: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 75: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 76: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 77: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 78: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 79: dlm.v1.FoundAnswer
-	(*Close_Hold)(nil),           // 80: dlm.v1.Close.Hold
-	(*ChangePool_Slot)(nil),      // 81: dlm.v1.ChangePool.Slot
-	(*Browse_Ranking)(nil),       // 82: dlm.v1.Browse.Ranking
+	(*Shortage)(nil),             // 55: dlm.v1.Shortage
+	(*DisabledSlot)(nil),         // 56: dlm.v1.DisabledSlot
+	(*ListMembers)(nil),          // 57: dlm.v1.ListMembers
+	(*GetRights)(nil),            // 58: dlm.v1.GetRights
+	(*ReadAnswer)(nil),           // 59: dlm.v1.ReadAnswer
+	(*LockInfo)(nil),             // 60: dlm.v1.LockInfo
+	(*Holder)(nil),               // 61: dlm.v1.Holder
+	(*Waiter)(nil),               // 62: dlm.v1.Waiter
+	(*WaitExplanation)(nil),      // 63: dlm.v1.WaitExplanation
+	(*Obstacle)(nil),             // 64: dlm.v1.Obstacle
+	(*SessionInfo)(nil),          // 65: dlm.v1.SessionInfo
+	(*FileInfo)(nil),             // 66: dlm.v1.FileInfo
+	(*MemberInfo)(nil),           // 67: dlm.v1.MemberInfo
+	(*DownloadProgress)(nil),     // 68: dlm.v1.DownloadProgress
+	(*Status)(nil),               // 69: dlm.v1.Status
+	(*ClientFrame)(nil),          // 70: dlm.v1.ClientFrame
+	(*ServerFrame)(nil),          // 71: dlm.v1.ServerFrame
+	(*Hello)(nil),                // 72: dlm.v1.Hello
+	(*BackupRequest)(nil),        // 73: dlm.v1.BackupRequest
+	(*BackupPart)(nil),           // 74: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 75: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 76: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 77: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 78: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 79: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 80: dlm.v1.FoundAnswer
+	(*Close_Hold)(nil),           // 81: dlm.v1.Close.Hold
+	(*ChangePool_Slot)(nil),      // 82: dlm.v1.ChangePool.Slot
+	(*Browse_Ranking)(nil),       // 83: dlm.v1.Browse.Ranking
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	7,   // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
@@ -8813,12 +8968,12 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	17,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
 	23,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
 	11,  // 18: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
-	80,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
+	81,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
 	2,   // 20: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
 	0,   // 21: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
 	11,  // 22: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
 	3,   // 23: dlm.v1.ChangePool.kind:type_name -> dlm.v1.ChangePool.Kind
-	81,  // 24: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
+	82,  // 24: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
 	27,  // 25: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
 	26,  // 26: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
 	6,   // 27: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
@@ -8845,14 +9000,14 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	45,  // 48: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
 	46,  // 49: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
 	47,  // 50: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
-	56,  // 51: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
+	57,  // 51: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
 	41,  // 52: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
-	57,  // 53: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
+	58,  // 53: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
 	48,  // 54: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
 	53,  // 55: dlm.v1.Read.list_pools:type_name -> dlm.v1.ListPools
 	50,  // 56: dlm.v1.Read.browse:type_name -> dlm.v1.Browse
-	60,  // 57: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
-	61,  // 58: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
+	61,  // 57: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
+	62,  // 58: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
 	35,  // 59: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
 	0,   // 60: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
 	5,   // 61: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
@@ -8860,59 +9015,61 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	40,  // 63: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
 	42,  // 64: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
 	48,  // 65: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
-	82,  // 66: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
+	83,  // 66: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
 	52,  // 67: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
-	59,  // 68: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
+	60,  // 68: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
 	52,  // 69: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
 	54,  // 70: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
-	59,  // 71: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
-	60,  // 72: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
-	61,  // 73: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
-	62,  // 74: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
+	60,  // 71: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
+	61,  // 72: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
+	62,  // 73: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
+	63,  // 74: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
 	33,  // 75: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
-	55,  // 76: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
+	56,  // 76: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
 	33,  // 77: dlm.v1.PoolInfo.vacant:type_name -> dlm.v1.SlotRange
 	33,  // 78: dlm.v1.PoolInfo.inventory:type_name -> dlm.v1.SlotRange
-	1,   // 79: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	59,  // 80: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	59,  // 81: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	64,  // 82: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	65,  // 83: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	68,  // 84: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	35,  // 85: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	66,  // 86: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	26,  // 87: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	36,  // 88: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	49,  // 89: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	54,  // 90: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
-	51,  // 91: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
-	60,  // 92: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	61,  // 93: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	54,  // 94: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
-	62,  // 95: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
-	0,   // 96: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	33,  // 97: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,   // 98: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	63,  // 99: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
-	61,  // 100: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
-	60,  // 101: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
-	31,  // 102: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	67,  // 103: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
-	27,  // 104: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	6,   // 105: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	38,  // 106: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	71,  // 107: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	32,  // 108: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	58,  // 109: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	37,  // 110: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	75,  // 111: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	76,  // 112: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	11,  // 113: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	114, // [114:114] is the sub-list for method output_type
-	114, // [114:114] is the sub-list for method input_type
-	114, // [114:114] is the sub-list for extension type_name
-	114, // [114:114] is the sub-list for extension extendee
-	0,   // [0:114] is the sub-list for field type_name
+	55,  // 79: dlm.v1.PoolInfo.shortages:type_name -> dlm.v1.Shortage
+	1,   // 80: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	60,  // 81: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	60,  // 82: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	65,  // 83: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	66,  // 84: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	69,  // 85: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	35,  // 86: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	67,  // 87: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	26,  // 88: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	36,  // 89: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	49,  // 90: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	54,  // 91: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
+	51,  // 92: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
+	61,  // 93: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	62,  // 94: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	54,  // 95: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
+	63,  // 96: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
+	0,   // 97: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	33,  // 98: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,   // 99: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	64,  // 100: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
+	62,  // 101: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
+	61,  // 102: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
+	55,  // 103: dlm.v1.Obstacle.shortage:type_name -> dlm.v1.Shortage
+	31,  // 104: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	68,  // 105: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
+	27,  // 106: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	6,   // 107: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	38,  // 108: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	72,  // 109: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	32,  // 110: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	59,  // 111: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	37,  // 112: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	76,  // 113: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	77,  // 114: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	11,  // 115: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	116, // [116:116] is the sub-list for method output_type
+	116, // [116:116] is the sub-list for method input_type
+	116, // [116:116] is the sub-list for extension type_name
+	116, // [116:116] is the sub-list for extension extendee
+	0,   // [0:116] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
@@ -8966,20 +9123,20 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Browse_Session)(nil),
 		(*Browse_Overview)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[54].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[60].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[68].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[55].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[61].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[69].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[75].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[76].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   77,
+			NumMessages:   78,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

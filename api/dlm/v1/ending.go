@@ -16,6 +16,9 @@ func (x *Ending) HasExitStatus() bool { return x != nil && x.ExitStatus != nil }
 // earlier version would stop at the log entry.
 func (x *Request) NeededVersion() uint64 {
 	if x.needsNamedSlots() {
+		if x.needsComparisons() {
+			return ComparisonsVersion
+		}
 		return NamedSlotsVersion
 	}
 	switch op := x.GetOp().(type) {

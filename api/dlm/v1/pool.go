@@ -17,6 +17,9 @@ func (p *PoolInfo) HasFreeSlot() bool {
 	return !p.GetExclusive() && p.GetTaken()-p.GetDraining() < p.GetInService()
 }
 
-// Blocked reports whether the pool has a free slot, but grants none because its next waiter needs more
-// slots than are in service for it. No release ends that.
-func (p *PoolInfo) Blocked() bool { return p.HasFreeSlot() && p.GetMissingSlots() > 0 }
+// Blocked reports whether waiters need more slots than are in service for them. No release ends that.
+// A named pool is blocked if it has shortages, although it may serve other waiters. Another pool is
+// blocked if it has a free slot, but grants none because of its next waiter.
+func (p *PoolInfo) Blocked() bool {
+	return len(p.GetShortages()) > 0 || p.HasFreeSlot() && p.GetMissingSlots() > 0
+}

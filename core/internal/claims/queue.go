@@ -109,6 +109,18 @@ func (q *Queue[W]) Waiting(d Demand) int {
 	return 0
 }
 
+// Shortages yields the demands that have too few matches in service, each with its number of waiters.
+// The one with the oldest waiter is first.
+func (q *Queue[W]) Shortages() iter.Seq2[Demand, int] {
+	return func(yield func(Demand, int) bool) {
+		for _, g := range q.groups {
+			if g.claims.Empty() && !yield(g.demand, g.members.Len) {
+				return
+			}
+		}
+	}
+}
+
 // Matches is Demand.Matches, but quicker for a demand that has a waiter.
 func (q *Queue[W]) Matches(d Demand) inventory.Set {
 	if g := q.byDemand[d]; g != nil {

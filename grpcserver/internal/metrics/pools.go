@@ -15,7 +15,7 @@ var poolGauges = []struct {
 	{poolDesc("dlm_pool_held_slots", "Slots that have a holder, including draining ones."), (*dlmv1.PoolInfo).GetTaken},
 	{poolDesc("dlm_pool_disabled_slots", "Disabled slots below the pool's size."), disabledSlots},
 	{poolDesc("dlm_pool_waiters", "Acquires that wait for the pool."), (*dlmv1.PoolInfo).GetWaiters},
-	{poolDesc("dlm_pool_blocked", "1 if slots are free, but the next waiter needs more than are in service."), poolBlocked},
+	{poolDesc("dlm_pool_blocked", "1 if waiters need more slots than are in service, so that no release helps."), poolBlocked},
 }
 
 func poolDesc(name, help string) *prometheus.Desc {

@@ -13,6 +13,8 @@ const mustWait = dlmv1.Reason(-1)
 // call Request.NeededVersion, because that is what it checks.
 func firstVersionOf(r *dlmv1.Request) uint64 {
 	switch {
+	case compares(r.GetAcquire().GetSelector()):
+		return core.Version10
 	case usesNamedSlots(r):
 		return core.Version9
 	case r.GetAcquire().GetPool(), r.GetChangePool() != nil:

@@ -42,6 +42,7 @@ func (l *Log) recordEnd(k *lockState, h *holdState, end dlmv1.EndedHold_End) *dl
 		r.Slots = h.recordedSlots()
 	}
 	notable := isLoss(r) || len(h.exits) > 0 || h.toBeKept || r.GetHeldNanos() >= uint64(time.Second)
+	notable = notable || l.version >= core.Version10 && describeSlots(h.described) != ""
 	if notable && !h.Revoked && l.version >= core.Version4 {
 		l.history = append(l.history, &endedHold{index: l.Index, record: r, exits: h.exits})
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core"
 )
 
 // The model of named pools. It scans every waiter and slot, and shares no code with package inventory.
@@ -26,11 +27,7 @@ func (d device) matches(selector string) bool {
 		value[key] = text
 	}
 	for _, term := range strings.Split(selector, ",") {
-		if key, text, negated := strings.Cut(term, "!="); negated {
-			if value[key] == text {
-				return false
-			}
-		} else if key, text, _ := strings.Cut(term, "="); value[key] != text {
+		if key, condition := splitTerm(term); !meets(value[key], condition) {
 			return false
 		}
 	}
@@ -223,7 +220,20 @@ func (p *poolState) applied(op *dlmv1.ChangePool) *poolState {
 	return next
 }
 
-func (k *lockState) expectApply(op *dlmv1.ChangePool) dlmv1.Reason {
+// markTouched marks the slots dirty that a change enables, or gives other attributes.
+func (l *Log) markTouched(before, after *poolState) *poolState {
+	var touched []uint64
+	for n := range after.size {
+		enabled := slices.Contains(before.disabled, n) && !slices.Contains(after.disabled, n)
+		if after.at(n).clean && (enabled || before.at(n).attributes != after.at(n).attributes) {
+			l.report.Checked("G6 dirty after a change")
+			touched = append(touched, n)
+		}
+	}
+	return after.marked(touched, false)
+}
+
+func (k *lockState) expectApply(op *dlmv1.ChangePool, version uint64) dlmv1.Reason {
 	before, after := k.pool.clone(), k.pool.applied(op)
 	for n := range before.size {
 		existed := !before.named() || before.at(n).name != ""
@@ -233,7 +243,12 @@ func (k *lockState) expectApply(op *dlmv1.ChangePool) dlmv1.Reason {
 	}
 	inTheWay := func(h *holdState) bool {
 		if before.named() {
-			edited := func(n uint64) bool { return before.at(n).name != "" && before.at(n) != after.at(n) }
+			edited := func(n uint64) bool {
+				if !h.shared && version >= core.Version10 && before.at(n).name == after.at(n).name {
+					return false
+				}
+				return before.at(n).name != "" && before.at(n) != after.at(n)
+			}
 			return slices.ContainsFunc(k.occupies(h), edited)
 		}
 		unnamed := h.shared && (len(h.slots) == 0 || slices.Max(h.slots) >= after.size)

@@ -82,7 +82,7 @@ func (l *Log) expectPoolChange(op *dlmv1.ChangePool) dlmv1.Reason {
 	k := l.Lock(op.GetPool())
 	switch op.GetKind() {
 	case dlmv1.ChangePool_KIND_APPLY:
-		return k.expectApply(op)
+		return k.expectApply(op, l.version)
 	case dlmv1.ChangePool_KIND_SET_SIZE:
 		if k.pool.named() {
 			return dlmv1.Reason_REASON_INVALID
@@ -125,6 +125,9 @@ func (p *poolState) after(op *dlmv1.ChangePool) *poolState {
 func (l *Log) changePool(op *dlmv1.ChangePool, a *dlmv1.Answer) {
 	k := l.Lock(op.GetPool())
 	next := k.pool.after(op)
+	if next.named() && l.version >= core.Version10 {
+		next = l.markTouched(k.pool.clone(), next)
+	}
 	repeated := fmt.Sprint(next) == fmt.Sprint(k.pool)
 	enables := op.GetKind() == dlmv1.ChangePool_KIND_ENABLE && l.version >= core.Version8
 	if !op.GetDryRun() {
