@@ -69,8 +69,13 @@ func TestCloseCarriesTheMarks(t *testing.T) {
 		must(t, err)
 		_, err = s.TryLock(t.Context(), "phones", client.Select("os=ios"))
 		wantFailure(t, err, client.ErrNotAcquired)
+		pool, err := c.GetPool(t.Context(), "phones")
+		must(t, err)
+		if got := fmt.Sprint(client.NamedSlots(pool.GetInventory())[1:]); got != cleanPhone {
+			t.Errorf("got %s, want %s", got, cleanPhone)
+		}
 		must(t, c.EnableSlots(t.Context(), "phones", []string{"0", "iphone"}))
-		takePhone(t, s, "os=ios", cleanPhone)
+		takePhone(t, s, "os=ios", dirtyPhone)
 	})
 }
 
