@@ -100,7 +100,11 @@ func TestNamedSlots(t *testing.T) {
 	testsize.Slow(t)
 	seeds := run.Range{First: plan.NamedSlots, Last: plan.NamedSlots + 39}
 	total := batch(t, seeds)
-	for _, check := range []string{"G7 passes a waiter", "G6 clean slots", "G1 disabled by the holder", "G6 reentry by selector"} {
+	for _, check := range []string{
+		"G7 passes a waiter", "G6 clean slots", "G1 disabled by the holder", "G6 reentry by selector",
+		"G1 selected by comparison", "G1 edited under an exclusive hold", "G5 restore of clean slots",
+		"G6 dirty after a change", "G6 number passes to another name", "G6 shortages",
+	} {
 		if total.Checks[check] == 0 {
 			t.Errorf("seeds %v never check %q", seeds, check)
 		}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"dlm/core"
 	"dlm/netsim"
 	"dlm/sim/spec"
 )
@@ -12,13 +13,16 @@ import (
 // The labels overlap, so that waiters claim some of each other's slots.
 var (
 	labDevices = []spec.Device{
-		{Name: "a", Attributes: "os=android,nfc=yes"},
-		{Name: "b", Attributes: "os=android"},
-		{Name: "c", Attributes: "os=ios,nfc=yes"},
-		{Name: "d", Attributes: "os=ios"},
-		{Name: "e"},
+		{Name: "a", Attributes: "os=android,nfc=yes,version=13.0"},
+		{Name: "b", Attributes: "os=android,version=9"},
+		{Name: "c", Attributes: "os=ios,nfc=yes,version=17.10"},
+		{Name: "d", Attributes: "os=ios,version=17.5"},
+		{Name: "e", Attributes: "version=14-beta"},
 	}
-	labSelectors = []string{"os=android", "os=ios", "nfc=yes", "nfc=", "os!=ios", "name=a", "name=c", "nfc=yes,name!=a"}
+	labSelectors   = []string{"os=android", "os=ios", "nfc=yes", "nfc=", "os!=ios", "name=a", "name=c", "nfc=yes,name!=a"}
+	labComparisons = []string{
+		"version>=13", "version<13.0.0", "version>=17.6", "version<017.10", "os=android,version>=9", "version>=10,version<17.10",
+	}
 )
 
 // drawNamedSlots adds a lab to a plan of any kind: operators who edit inventories, jobs that select and
@@ -37,6 +41,12 @@ func drawNamedSlots(r Chooser, p *Plan) {
 	if r.Chance(700_000) { // otherwise the pool gets its names under running jobs
 		define := Op{Kind: OpPool, Lock: name(r), Pools: &spec.PoolChange{Inventory: labDevices[:4], NameHeld: true}}
 		p.Actors = append(p.Actors, Actor{Ops: []Op{define}})
+	}
+	if r.Chance(400_000) {
+		p.Actors = append(p.Actors, editUnderExclusiveHold(r, name(r)))
+	}
+	if r.Chance(400_000) {
+		backUpLab(r, p)
 	}
 	for i := range p.Actors {
 		for j := range p.Actors[i].Ops {
@@ -59,6 +69,9 @@ func drawLabJob(r Chooser, pool, other string) Op {
 	case op.Shared && r.Chance(650_000):
 		op.Pool, op.Permits, op.Weight = true, 0, netsim.Pick[uint64](r, 0, 1, 1, 2)
 		op.Selector, op.Change = netsim.Pick(r, labSelectors...), false
+		if r.Chance(350_000) {
+			op.Selector = netsim.Pick(r, labComparisons...)
+		}
 		op.Reenter = r.Chance(200_000)
 	case other != pool && r.Chance(500_000):
 		op.Also, op.Change = []string{other}, false
@@ -88,7 +101,7 @@ func drawLabChange(r Chooser, pool string) Op {
 	return op
 }
 
-// drawInventory reorders the devices, and may omit or change one.
+// drawInventory reorders the devices, and may omit, change, replace or pin one.
 func drawInventory(r Chooser) []spec.Device {
 	first := r.IntN(len(labDevices))
 	devices := slices.Concat(labDevices[first:], labDevices[:first])
@@ -98,5 +111,50 @@ func drawInventory(r Chooser) []spec.Device {
 	if r.Chance(300_000) {
 		devices[0].Attributes = netsim.Pick(r, labDevices...).Attributes
 	}
+	if r.Chance(350_000) {
+		d := &devices[r.IntN(len(devices))]
+		d.Pinned, d.Number = true, uint64(d.Name[0]-'a') // its number after the usual definition
+		switch r.IntN(5) {
+		case 0:
+			d.Number = uint64(r.IntN(2 * len(labDevices)))
+		case 1, 2, 3:
+			d.Name += "2" // another device takes over the number
+		}
+	}
 	return devices
+}
+
+// editUnderExclusiveHold applies inventories while the operator holds the pool, or still waits for it.
+func editUnderExclusiveHold(r Chooser, pool string) (operator Actor) {
+	r.Times(1, 3, func(r Chooser) {
+		operator.Ops = append(operator.Ops, Op{
+			Kind: OpLock, Lock: pool, Async: true,
+			Think: r.Between(0, 2*time.Second), Wait: 5 * time.Second, Hold: r.Between(300*time.Millisecond, time.Second),
+		})
+		r.Times(1, 3, func(r Chooser) {
+			change := &spec.PoolChange{Inventory: drawInventory(r), Prune: r.Chance(500_000)}
+			change.Inventory[0].Attributes = netsim.Pick(r, labDevices...).Attributes
+			think := r.Between(0, 500*time.Millisecond)
+			operator.Ops = append(operator.Ops, Op{Kind: OpPool, Lock: pool, Think: think, Pools: change})
+		})
+	})
+	return operator
+}
+
+// backUpLab takes backups of a cluster that also has a pool without names.
+func backUpLab(r Chooser, p *Plan) {
+	define := Op{Kind: OpPool, Lock: netsim.Pick(r, "benches", "tablets"), Which: 20} // two slots
+	p.Actors = append(p.Actors, Actor{Ops: []Op{define}})
+	r.Times(1, 2, func(r Chooser) {
+		p.Faults = append(p.Faults, Fault{At: r.Between(time.Second, p.Config.Faulty), Kind: FaultBackup, Client: -1})
+	})
+}
+
+// drawLabUpgrade makes some servers, in some or all of their lives, compatible with the first release that
+// has named slots.
+func drawLabUpgrade(r Chooser, c *Config) {
+	if r.Chance(200_000) {
+		const firstLives = 0x03_03_03_03_03
+		c.LimitedTo, c.LimitedLives = core.Version9, r.Uint64()>>24|firstLives
+	}
 }

@@ -63,6 +63,9 @@ func Expand(seed uint64) Plan {
 	if r := from(spec.StreamVersionLimits); !p.Config.Grows && r.Chance(150_000) {
 		p.Config.LimitedLives = r.Uint64() >> 24
 	}
+	if rangeOf(seed) == NamedSlots && !p.Config.Grows {
+		drawLabUpgrade(from(spec.StreamLabUpgrade), &p.Config)
+	}
 	p.Seed = seed
 	return p
 }

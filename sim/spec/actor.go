@@ -136,4 +136,9 @@ type PoolChange struct {
 }
 
 // Device is a named slot.
-type Device struct{ Name, Attributes string }
+type Device struct {
+	Name, Attributes string
+	// Pinned asks for the slot's Number. Otherwise the server chooses it.
+	Pinned bool   `json:",omitempty"`
+	Number uint64 `json:",omitempty"`
+}

@@ -39,4 +39,5 @@ const (
 	StreamVersionLimits
 	StreamShortLogs
 	StreamNamedSlots
+	StreamLabUpgrade
 )

@@ -154,16 +154,23 @@ func (c *orderChecker) callEnded(r observe.Result) {
 		return
 	}
 	k := c.calls[i]
-	// It can join neither a shared hold as an exclusive caller, nor slots that it has not selected.
-	mayMeetOwnHold := k.Reentrant && (k.exclusive() || k.acquire.GetSelector() != "")
 	switch {
 	case r.Err == nil && r.Joined == 0:
 		c.granted(k, c.calls[:i])
-	case r.CausedBy(observe.AlreadyHeld) && !mayMeetOwnHold:
+	case r.CausedBy(observe.AlreadyHeld) && !c.mayMeetOwnHold(k):
 		c.Fail("G7", "an acquire of %q in session %d fails instead of waiting for its turn: %v",
 			k.acquire.GetLock(), k.Session, r.Err)
 	}
 	c.calls = slices.Delete(c.calls, i, i+1)
+}
+
+// mayMeetOwnHold reports whether a call may find a hold that it cannot join: a shared one if the call is
+// exclusive, or slots that it has not selected.
+func (c *orderChecker) mayMeetOwnHold(k *lockCall) bool {
+	if selector := k.acquire.GetSelector(); k.Reentrant && selector != "" {
+		return c.Log.HadOtherSlots(k.acquire.GetLock(), k.Session, selector)
+	}
+	return k.Reentrant && k.exclusive()
 }
 
 func (c *orderChecker) granted(k *lockCall, earlier []*lockCall) {

@@ -70,7 +70,7 @@ func (s *Server) batchVersion() uint64 {
 // offeredVersion is batchVersion within the limit of Config.LimitedLives.
 func (s *Server) offeredVersion() uint64 {
 	if bit := 8*s.id + s.starts%8; s.cluster.Config.LimitedLives>>bit&1 != 0 {
-		return min(s.batchVersion(), core.Version7)
+		return min(s.batchVersion(), observe.LimitedVersion(s.cluster.Config))
 	}
 	return s.batchVersion()
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // The model of named pools. It scans every waiter and slot, and shares no code with package inventory.
-// Simulated pools never use up their numbers, and pin none.
+// Simulated pools never use up their numbers.
 
 // device is a named slot. The zero value is a vacant number.
 type device struct {
@@ -133,6 +133,9 @@ func (l *Log) grantNamed(k *lockState, h *holdState, older []*waiter) {
 		l.report.Fail("G6", "position %d: token %d is told of the devices %s, but has %s",
 			l.Index, h.Token, describeSlots(h.described), want)
 	}
+	if compares(h.Selector) {
+		l.report.Checked("G1 selected by comparison")
+	}
 	if slices.ContainsFunc(h.slots, func(n uint64) bool { return k.pool.at(n).clean }) {
 		l.report.Checked("G6 clean slots")
 	}
@@ -203,21 +206,59 @@ func (h *holdState) recordedSlots() (ranges []*dlmv1.SlotRange) {
 	return ranges
 }
 
+// numbers returns the number of each slot of a KIND_APPLY, and whether it pins only numbers that it may.
+func (p *poolState) numbers(op *dlmv1.ChangePool) (numbers []int, valid bool) {
+	valid = true
+	for _, s := range op.GetInventory() {
+		n := p.numberOf(s.GetName())
+		if s.Number != nil {
+			valid = valid && (n < 0 || n == int(s.GetNumber()))
+			n = int(s.GetNumber())
+		}
+		valid = valid && (n < 0 || !slices.Contains(numbers, n))
+		numbers = append(numbers, n)
+	}
+	for unused := len(p.devices); slices.Contains(numbers, -1); unused++ {
+		if !slices.Contains(numbers, unused) {
+			numbers[slices.Index(numbers, -1)] = unused
+		}
+	}
+	return numbers, valid
+}
+
 // applied returns the definition after a KIND_APPLY. p may be nil.
 func (p *poolState) applied(op *dlmv1.ChangePool) *poolState {
 	p = p.clone()
-	next := &poolState{devices: make([]device, len(p.devices))}
-	for _, s := range op.GetInventory() {
+	numbers, _ := p.numbers(op)
+	next := &poolState{devices: make([]device, max(len(p.devices), slices.Max(numbers)+1))}
+	for i, s := range op.GetInventory() {
 		attributes := strings.Join(slices.Sorted(strings.SplitSeq(s.GetAttributes(), ",")), ",")
-		if n := p.numberOf(s.GetName()); n >= 0 {
-			next.devices[n] = device{s.GetName(), attributes, p.devices[n].clean}
-		} else {
-			next.devices = append(next.devices, device{s.GetName(), attributes, false})
-		}
+		former := p.at(uint64(numbers[i]))
+		next.devices[numbers[i]] = device{s.GetName(), attributes, former.clean && former.name == s.GetName()}
 	}
 	next.size = uint64(len(next.devices))
-	next.disabled = slices.DeleteFunc(p.disabled, func(n uint64) bool { return next.at(n).name == "" })
+	next.disabled = slices.DeleteFunc(p.disabled, func(n uint64) bool { return !p.keeps(n, next) })
 	return next
+}
+
+// keeps reports whether a number stands for the same slot after a KIND_APPLY.
+func (p *poolState) keeps(slot uint64, after *poolState) bool {
+	name := after.at(slot).name
+	return name != "" && (!p.named() || p.at(slot).name == name)
+}
+
+// countEdit counts the rare kinds of change that the model has accepted.
+func (l *Log) countEdit(k *lockState, after *poolState) {
+	exclusive := slices.ContainsFunc(k.Holds, func(h *holdState) bool { return !h.shared })
+	for n := range after.size {
+		switch old, now := k.pool.at(n), after.at(n); {
+		case old.name == "" || now.name == "":
+		case old.name != now.name:
+			l.report.Checked("G6 number passes to another name")
+		case old.attributes != now.attributes && exclusive:
+			l.report.Checked("G1 edited under an exclusive hold")
+		}
+	}
 }
 
 // markTouched marks the slots dirty that a change enables, or gives other attributes.
@@ -235,9 +276,11 @@ func (l *Log) markTouched(before, after *poolState) *poolState {
 
 func (k *lockState) expectApply(op *dlmv1.ChangePool, version uint64) dlmv1.Reason {
 	before, after := k.pool.clone(), k.pool.applied(op)
+	if _, valid := before.numbers(op); !valid {
+		return dlmv1.Reason_REASON_INVALID
+	}
 	for n := range before.size {
-		existed := !before.named() || before.at(n).name != ""
-		if existed && after.at(n).name == "" && !op.GetPrune() {
+		if !before.vacant(n) && !before.keeps(n, after) && !op.GetPrune() {
 			return dlmv1.Reason_REASON_INVALID
 		}
 	}
@@ -251,7 +294,7 @@ func (k *lockState) expectApply(op *dlmv1.ChangePool, version uint64) dlmv1.Reas
 			}
 			return slices.ContainsFunc(k.occupies(h), edited)
 		}
-		unnamed := h.shared && (len(h.slots) == 0 || slices.Max(h.slots) >= after.size)
+		unnamed := h.shared && (len(h.slots) == 0 || slices.ContainsFunc(h.slots, after.vacant))
 		return unnamed || h.Suspended.Permits > 0 || !op.GetNameHeld()
 	}
 	isUpgrade := func(w *waiter) bool { return w.replaces != 0 }
@@ -298,4 +341,21 @@ func (l *Log) Matches(lock string, token uint64, selector string) bool {
 		return true
 	}
 	return len(h.slots) > 0 && !slices.ContainsFunc(h.slots, func(n uint64) bool { return !k.pool.at(n).matches(selector) })
+}
+
+// HadOtherSlots reports whether a session was ever granted a hold of a lock that a selector does not match.
+// Its client may know of a hold for longer than the log has it.
+func (l *Log) HadOtherSlots(lock string, session uint64, selector string) bool {
+	isOther := func(r *dlmv1.SlotRange) bool {
+		return !device{name: r.GetNamed().GetName(), attributes: r.GetNamed().GetAttributes()}.matches(selector)
+	}
+	return slices.ContainsFunc(l.Session(session).grants, func(g grantedSlots) bool {
+		return g.lock == lock && (len(g.slots) == 0 || slices.ContainsFunc(g.slots, isOther))
+	})
+}
+
+// grantedSlots is what one grant has told a session.
+type grantedSlots struct {
+	lock  string
+	slots []*dlmv1.SlotRange
 }

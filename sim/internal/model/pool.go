@@ -160,6 +160,9 @@ func (l *Log) setPool(k *lockState, next *poolState) {
 			h.described = next.describe(h.slots)
 		}
 	}
+	if next.named() {
+		l.countEdit(k, next)
+	}
 	k.pool, k.changed, k.Pooled = next, true, true
 }
 
@@ -205,12 +208,23 @@ func poolStateOf(i *dlmv1.PoolInfo) *poolState {
 
 // PoolsError describes how a list differs from the definitions at a log index, or returns "".
 func (l *Log) PoolsError(pools []*dlmv1.PoolInfo, index uint64) string {
+	for _, i := range pools {
+		v := l.Lock(i.GetPool()).At(index)
+		if wrong := l.wrongShortages(&v, i); wrong != "" {
+			return wrong
+		}
+	}
 	return l.poolsError(pools, index, (*poolState).clone)
 }
 
 // RestoredPoolsError is PoolsError for a restored cluster, whose slots are all dirty.
 func (l *Log) RestoredPoolsError(pools []*dlmv1.PoolInfo, index uint64) string {
-	return l.poolsError(pools, index, func(p *poolState) *poolState { return p.marked(p.claims(holdMode{}), false) })
+	return l.poolsError(pools, index, func(p *poolState) *poolState {
+		if slices.ContainsFunc(p.devices, func(d device) bool { return d.clean }) {
+			l.report.Checked("G5 restore of clean slots")
+		}
+		return p.marked(p.claims(holdMode{}), false)
+	})
 }
 
 func (l *Log) poolsError(pools []*dlmv1.PoolInfo, index uint64, expected func(*poolState) *poolState) string {

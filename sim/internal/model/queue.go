@@ -107,6 +107,7 @@ func (l *Log) grant(k *lockState, s *Session, a *dlmv1.Answer, h *holdState, bef
 		l.checkSlots(k, h)
 	}
 	k.Holds, k.changed = append(k.Holds, h), true
+	s.grants = append(s.grants, grantedSlots{k.Name, h.described})
 }
 
 // possible reports whether a waiter could get this response in the current state.

@@ -2,6 +2,7 @@ package model
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -81,7 +82,7 @@ func (l *Log) wrongLock(name string, got *dlmv1.LockInfo, at uint64) string {
 	if want != have || got.GetLock() != name {
 		return fmt.Sprintf("%q as %q: %s; the log says: %s", name, got.GetLock(), have, want)
 	}
-	return v.wrongPoolUse(got.GetPool())
+	return cmp.Or(v.wrongPoolUse(got.GetPool()), l.wrongShortages(&v, got.GetPool()))
 }
 
 // Describe returns a text that is equal for states that a read cannot tell apart.

@@ -34,6 +34,7 @@ type Session struct {
 	lastSent          time.Duration
 	losses            []lostHold // the last lossesKept
 	unblocked         []unblocked
+	grants            []grantedSlots
 	openedAt, endedAt uint64 // log indexes; the second is 0 while it exists
 	// takeovers records the start of each instance but the first.
 	takeovers []takeover

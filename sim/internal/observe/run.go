@@ -90,7 +90,10 @@ func FirstBatchVersion(cfg *spec.Config) uint64 {
 		return core.Version1
 	}
 	if cfg.LimitedLives != 0 {
-		return core.Version7
+		return LimitedVersion(cfg)
 	}
 	return core.NewestVersion
 }
+
+// LimitedVersion returns the newest version that a server offers in one of its Config.LimitedLives.
+func LimitedVersion(cfg *spec.Config) uint64 { return max(cfg.LimitedTo, core.Version7) }

@@ -74,7 +74,11 @@ func listedChange(pool string, c *spec.PoolChange) *dlmv1.ChangePool {
 	}
 	for _, d := range c.Inventory {
 		change.Kind = dlmv1.ChangePool_KIND_APPLY
-		change.Inventory = append(change.Inventory, &dlmv1.ChangePool_Slot{Name: d.Name, Attributes: d.Attributes})
+		slot := &dlmv1.ChangePool_Slot{Name: d.Name, Attributes: d.Attributes}
+		if d.Pinned {
+			slot.Number = new(d.Number)
+		}
+		change.Inventory = append(change.Inventory, slot)
 	}
 	return change
 }
