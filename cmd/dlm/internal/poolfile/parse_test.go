@@ -118,6 +118,8 @@ func TestRefusalNamesItsCause(t *testing.T) {
 		{first + `- {name: b, path: "C:\Users"}`, "f:4: a backslash in double quotes"},
 		{first + `- {name: "\ud83d\udcf1"}`, `f:4: a \u escape is only half`},
 		{"{\n\"pool\": \"p\",\n\"slots\": [{\"name\": \"\\ud83d\"}]}", `f:3: a \u escape is only half`},
+		{"```yaml\n" + first + "```", "f:1: a // comment or a ``` fence"},
+		{"// exported\n{\n\"pool\": \"p\"\n}", "f:1: a // comment"},
 		{"%YAML 2.0\n---\n" + first, "f:1: only YAML 1.1 and 1.2"},
 	} {
 		if _, err := Parse("f", []byte(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {

@@ -35,6 +35,7 @@ var (
 	parserPrefix  = regexp.MustCompile(`^yaml: (line \d+: )?`)
 	keyAndValue   = regexp.MustCompile(`^\s*(#|$|-|[^\s:]+\s*:(\s|$))`)
 	endOfList     = regexp.MustCompile(`[\]}]\s*(#.*)?\s*$`)
+	foreignLine   = regexp.MustCompile("^\\s*(//|```)")
 	anchorOrAlias = regexp.MustCompile(`^([^#]*[\s\[{,:])?[*&]`)
 )
 
@@ -54,6 +55,9 @@ func syntaxError(text string, err error) (line int, problem string) {
 		return at, "a value with ? needs quotes within { } or [ ]"
 	}
 	line = firstBadLine(lines, err)
+	if at := slices.IndexFunc(lines[:line], foreignLine.MatchString); at >= 0 {
+		return at + 1, "a // comment or a ``` fence is not YAML; remove it, or start the line with #"
+	}
 	// A line without its colon parses as a text, and only the next line fails.
 	if line > 1 && !keyAndValue.MatchString(lines[line-2]) && !endOfList.MatchString(lines[line-2]) {
 		line--
