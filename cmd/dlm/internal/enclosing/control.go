@@ -19,6 +19,7 @@ import (
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/supervise"
+	"dlm/internal/inventory"
 	"dlm/internal/steady"
 )
 
@@ -56,8 +57,9 @@ type Response struct {
 	Limit  uint64 // see ExceededLimit
 	Pools  bool   // the sender knows Entry.Pool
 
-	Selectors bool          // the sender knows Entry.Selector
-	Named     []client.Slot // describes Slots, for "enter" and "lease"
+	Selectors   bool          // the sender knows Entry.Selector
+	Comparisons bool          // the sender knows a selector's >= and <
+	Named       []client.Slot // describes Slots, for "enter" and "lease"
 
 	AcceptedTokens []string
 }
@@ -207,7 +209,7 @@ func (s *Socket) handle(conn net.Conn, pid int) {
 			s.enter(ctx, out, req, pid)
 			return
 		}
-		resp := Response{Pools: true, Selectors: true, AcceptedTokens: s.acceptedTokens(req.TokenProof)}
+		resp := Response{Pools: true, Selectors: true, Comparisons: true, AcceptedTokens: s.acceptedTokens(req.TokenProof)}
 		err := s.order.run(ctx, conn, func(ctx context.Context) (err error) {
 			resp.Offset, err = s.run(ctx, req)
 			return err
@@ -333,6 +335,8 @@ func (r Response) understands(e Entry) error {
 	switch {
 	case e.Selector != "" && !r.Selectors:
 		return errors.New(tooOld + "a nested --select; upgrade it")
+	case inventory.Selector(e.Selector).Compares() && !r.Comparisons:
+		return errors.New(tooOld + ">= and < in a nested --select; upgrade it")
 	case !r.Pools:
 		return errors.New(tooOld + "a nested --pool; upgrade it, or use --permits")
 	}
