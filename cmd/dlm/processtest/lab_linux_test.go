@@ -85,6 +85,54 @@ func TestOperatorsSelect(t *testing.T) {
 	})
 }
 
+func TestShortageIsReported(t *testing.T) {
+	runLabCases(t, map[string]labCase{
+		"while other slots are free": {`
+			dlm pools disable phones iphone ipad
+			apple() { dlm lock phones --select 'version>=17' "$@" -- true; }
+			apple 2>log & queued 1; apple -q & queued 2
+			until test -s log; do sleep 0.1; done
+			{ dlm pools; dlm pools phones; dlm locks; dlm locks phones; exits 71 apple --try; dlm pools disable phones moto; } >>log 2>&1
+			exits 1 grep revoke log; tr -s ' ' <log; dlm pools -o json | tr -d ' \n'
+			pixel --try -- true; dlm pools enable phones ipad; wait; dlm pools | tr -s ' '`, []string{
+			"phones blocked 4 2", "phones 2 1 slot with version>=17 0 slots iphone,ipad\n",
+			"0 in service, 0 free; disabled: slots iphone,ipad)\n", "0 in service, 0 free; disabled: slots iphone,ipad\n",
+			"selects version>=17, too few in service", "it needs 1 slot with version>=17 (0 in service); disabled: slots iphone,ipad",
+			"2 waiters for 1 slot with version>=17", `"disabled":[2,3],"disabled_names":["iphone","ipad"]`, "phones available",
+		}},
+		"in a full or paused pool": {`
+			dlm pools disable phones moto iphone ipad; hold a --pool; ios -q -- true & queued 1
+			dlm pools | tr -s ' ' >full; dlm pools disable phones pixel; dlm pools | tr -s ' ' >paused
+			for state in full paused; do grep "^phones $state" $state; grep 'os=ios 0 slot iphone' $state; done
+			dlm pools enable phones iphone; wait`, []string{"phones paused"}},
+	})
+}
+
+func TestComparisons(t *testing.T) {
+	runLabCases(t, map[string]labCase{
+		"on the server, nested, and for operators": {`
+			dlm lock phones --select 'os=android,version<13' -- printenv DLM_SLOT_NAME
+			dlm lock phones --pool --weight 4 -- dlm lock phones -q --select 'version>=17.6' -- printenv DLM_SLOT_NAME
+			exits 2 pixel -- dlm lock phones --select 'version>=15' -- true
+			exits 2 pixel -- dlm lock phones --select 'version>=14.0' --separate -- true
+			exits 2 dlm lock phones --select 'version<=13' -- true
+			dlm pools disable phones --select 'version>=14,version<17.10'`, []string{"moto\niphone\n", "disabled slots pixel,ipad"}},
+	})
+}
+
+func TestApplyUnderAnExclusiveHold(t *testing.T) {
+	runLabCases(t, map[string]labCase{
+		"it waits for running jobs, and stops grants": {`
+			dlm pools disable phones moto --why 'swollen battery'; hold a --select os=ios
+			sed -i s/rack3/rack4/ file; exits 71 dlm pools apply file
+			dlm lock phones --wait 10m -- dlm pools apply file & queued 1
+			exits 71 pixel --try -- true
+			free a --clean; wait $!; disabled moto; dirt pixel moto iphone ipad
+			sed -i /ipad/d file; exits 71 dlm lock phones -- dlm pools apply file --prune
+			dlm pools`, []string{"0 added, 3 changed", "swollen battery"}},
+	})
+}
+
 func TestSeparateHold(t *testing.T) {
 	runLabCases(t, map[string]labCase{
 		"its variables replace the outer ones": {`

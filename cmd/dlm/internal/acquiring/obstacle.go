@@ -21,7 +21,8 @@ type obstacle struct {
 	ahead        int             // the number of waiters that are served before it
 	next         *dlmv1.Waiter   // the first of them
 
-	blockedSince uint64 // in a named pool: since when the holds and claims have left it too few slots
+	shortage     *lockview.Shortage // in a named pool: the disabled slots behind missingSlots, if they are known
+	blockedSince uint64             // in a named pool: since when the holds and claims have left it too few slots
 
 	// beyond is what next waits for, at this lock or another. It is set only if behindNext is true.
 	beyond *dlmv1.Obstacle

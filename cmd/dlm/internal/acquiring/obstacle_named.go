@@ -16,20 +16,36 @@ import (
 
 // In a named pool, only the holders and the claimants of the slots that an acquire matches are in its way.
 
-// addMatches sets the matches of an acquire, unless the server lists it with them.
-func addMatches(ctx context.Context, c lockReader, l client.LockInfo, own *dlmv1.Waiter) error {
-	if !l.GetPool().GetNamed() || own.GetWeight() == 0 || positionOf(l, own) >= 0 {
-		return nil
+// addMatches sets the matches of an acquire, unless the server lists it with them. It returns the
+// acquire's shortage, or nil if it has none or the server does not list it.
+func addMatches(ctx context.Context, c lockReader, l client.LockInfo, own *dlmv1.Waiter) (*lockview.Shortage, error) {
+	if !l.GetPool().GetNamed() || own.GetWeight() == 0 {
+		return nil, nil
+	}
+	if at := positionOf(l, own); at >= 0 {
+		return lockview.ShortageOf(lockview.PoolOf(l), lockview.OfWaiter(l.GetWaiters()[at], l.Stamp)), nil
 	}
 	pool, err := c.GetPool(ctx, l.GetLock())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	isDisabled := func(slot client.Slot) bool { return pool.SlotDisabled(slot.Number) }
-	inService := slices.DeleteFunc(client.NamedSlots(pool.GetInventory()), isDisabled)
-	allowed := inventory.Below(cmp.Or(own.GetSlotsBelow(), inventory.MaxSlots))
-	own.Matches = lockview.Matching(inService, own.GetSelector()).And(allowed).Bitmap()
-	return nil
+	var inService inventory.Set
+	shortage := &lockview.Shortage{}
+	for _, slot := range lockview.Selected(client.NamedSlots(pool.GetInventory()), own.GetSelector()) {
+		switch {
+		case slot.Number >= cmp.Or(own.GetSlotsBelow(), inventory.MaxSlots):
+		case pool.SlotDisabled(slot.Number):
+			shortage.Disabled = append(shortage.Disabled, slot.Number)
+			shortage.DisabledNames = append(shortage.DisabledNames, slot.Name)
+		default:
+			inService.Add(int(slot.Number))
+		}
+	}
+	own.Matches = inService.Bitmap()
+	if inService.Len() >= own.GetWeight() {
+		return nil, nil
+	}
+	return shortage, nil
 }
 
 // findClaimants sets the holders and the waiters that are in the way, in a named pool.

@@ -54,6 +54,9 @@ func (o obstacle) notes(span spanFormat) (notes []string) {
 	case supply != "":
 		notes = append(notes, supply)
 	}
+	if o.shortage != nil {
+		notes = append(notes, "disabled: "+o.shortage.DisabledSlots())
+	}
 	if delay := o.delay(); delay > 0 {
 		notes = append(notes, "a lock-delay ends in "+span(delay))
 	}

@@ -60,6 +60,9 @@ func (o obstacle) refusal() string {
 	if supply := o.supply(); supply != "" {
 		text += "; " + supply
 	}
+	if o.shortage != nil {
+		text += "; disabled: " + o.shortage.DisabledSlots()
+	}
 	return text
 }
 

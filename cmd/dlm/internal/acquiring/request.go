@@ -54,11 +54,13 @@ func (r Request) findObstacle(ctx context.Context, c lockReader, waited time.Dur
 			since = l.Stamp - min(l.Stamp, uint64(waited))
 		}
 		own := r.asWaiter(since)
-		if err := addMatches(ctx, c, l, own); err != nil {
+		shortage, err := addMatches(ctx, c, l, own)
+		if err != nil {
 			return obstacle{lock: l}, err
 		}
 		if o := obstacleAt(l, own); i == 0 || o.since() < found.since() {
 			found = o
+			found.shortage = shortage
 		}
 		if found.since() <= own.Since {
 			break

@@ -30,6 +30,8 @@ type obstacle struct {
 	MissingSlots      uint64   `json:"missing_slots,omitempty" doc:"slots that the waiter needs beyond those in service for it"`
 	MissingSlotsAhead uint64   `json:"missing_slots_ahead,omitempty" doc:"the same for the next waiter"`
 
+	Shortage *Shortage `json:"shortage,omitempty" doc:"in a named pool, with missing_slots: the slots that the waiter lacks"`
+
 	behind  *Party
 	holders []Party
 	delay   time.Duration
@@ -55,7 +57,7 @@ func viewObstacle(o *dlmv1.Obstacle, stamp uint64) obstacle {
 		Lock: o.GetLock(), Holds: []uint64{}, UnlistedHolders: o.GetUnlistedHolders(),
 		BehindSession: o.GetBehind().GetSession(), OnlyBehind: o.GetOnlyBehind(),
 		MissingSlots: o.GetMissingSlots(), MissingSlotsAhead: o.GetMissingSlotsAhead(),
-		delay: output.Between(stamp, o.GetDelayedUntil()),
+		delay: output.Between(stamp, o.GetDelayedUntil()), Shortage: OfShortage(o.GetShortage()),
 	}
 	v.DelaySecs = output.Secs(v.delay)
 	if o.GetBehind() != nil {
@@ -91,7 +93,10 @@ func (e *Explanation) Causes(lock string) (causes []string) {
 }
 
 func (o obstacle) causes() (causes []string) {
-	if o.MissingSlots > 0 {
+	switch {
+	case o.Shortage != nil:
+		causes = append(causes, "slots out of service: it needs "+o.Shortage.Cause())
+	case o.MissingSlots > 0:
 		causes = append(causes, "slots out of service: it "+NeedsSlots(o.MissingSlots))
 	}
 	if o.behind != nil {

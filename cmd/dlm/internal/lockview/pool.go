@@ -11,7 +11,7 @@ import (
 // PoolOf returns the pool of a lock, which is zero if the lock is not a pool.
 func PoolOf(l client.LockInfo) client.PoolInfo { return client.PoolInfo{PoolInfo: l.GetPool()} }
 
-// PoolBlocked is the state of a pool that would be available, but whose next waiter lacks slots in service.
+// PoolBlocked is the state of a pool that would be available, but whose waiters lack slots in service.
 const PoolBlocked = "blocked"
 
 // PoolState says in a word whether a pool has slots to grant. It is "" if there is no pool.
@@ -54,6 +54,8 @@ func (p Party) poolNote(pool client.PoolInfo) string {
 	switch {
 	case pool.PoolInfo == nil || p.Weight == 0:
 		return ""
+	case p.Token == 0 && p.Selector != "" && ShortageOf(pool, p) != nil:
+		return "selects " + human.Printable(p.Selector) + ", too few in service"
 	case p.Selector != "":
 		return "selects " + human.Printable(p.Selector)
 	case p.Token == 0:

@@ -99,7 +99,13 @@ func delayTable(w io.Writer, all []View) {
 
 // warnIfBlocked names the ways out of a state that no release will end. v may be nil.
 func warnIfBlocked(ctx context.Context, c *client.Client, v *View) {
-	if v == nil || v.State != lockview.PoolBlocked {
+	switch {
+	case v == nil:
+		return
+	case len(v.Shortages) > 0:
+		warnOfShortages(v)
+		return
+	case v.State != lockview.PoolBlocked:
 		return
 	}
 	explained := []View{*v}

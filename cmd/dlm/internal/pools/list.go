@@ -40,7 +40,8 @@ what blocks the next waiter of each pool.
 
 Changes need the pools permission. They take nothing from a holder, and are safe to repeat. Unless the
 pool is paused, set or disable rejects the waiters that need more slots than are in service for them, and
-reports their number. A pool with named slots keeps such waiters and lets others pass, so it is never blocked.`,
+reports their number. A pool with named slots keeps such waiters and lets others pass. It is blocked
+while they wait, and a table names their selectors and the disabled slots.`,
 		Example: `  dlm pools
   dlm pools gpus -o json`,
 		Args:              cmdline.Arguments(0, 1),
@@ -90,6 +91,7 @@ func list(g *cli.Globals, out output.Format, prefix string) error {
 		poolTable(w, all)
 		delayTable(w, all)
 		blockedTable(w, all)
+		shortageTable(w, all)
 	})
 }
 
@@ -123,6 +125,7 @@ func show(g *cli.Globals, out output.Format, name, selector string) error {
 		delayTable(w, []View{v})
 		slotTable(w, v)
 		blockedTable(w, []View{v})
+		shortageTable(w, []View{v})
 	})
 }
 

@@ -33,6 +33,9 @@ type View struct {
 	Delayed      bool    `json:"delayed,omitempty" doc:"true during a lock-delay, in which the pool grants nothing"`
 	DelaySecs    float64 `json:"delay_seconds,omitempty" doc:"remaining lock-delay; in a list, for up to 20 pools"`
 
+	Shortages    []lockview.Shortage `json:"shortages,omitempty" doc:"named pools only, in any state: the waiters with too few matching slots in service, in up to 8 groups"`
+	ShortWaiters uint64              `json:"short_waiters,omitempty" doc:"number of all such waiters"`
+
 	NextWaiter *lockview.Party `json:"next_waiter,omitempty" doc:"the waiter whose turn it is (in a named pool, the oldest), with what blocks it; in a list, for up to 20 pools"`
 
 	delay time.Duration
@@ -66,6 +69,7 @@ func viewOf(p client.PoolInfo) View {
 		Taken: p.GetTaken(), Draining: p.GetDraining(), Waiters: p.GetWaiters(), Disabled: []disabledView{},
 		MissingSlots: p.GetMissingSlots(), Delayed: p.GetDelayedUntil() != 0,
 		Named: p.GetNamed(), Vacant: client.SlotNumbers(p.GetVacant()), named: map[uint64]client.Slot{},
+		Shortages: viewShortages(p.GetShortages()), ShortWaiters: p.GetShortWaiters(),
 	}
 	for _, slot := range client.NamedSlots(p.GetInventory()) {
 		v.named[slot.Number] = slot
