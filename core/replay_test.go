@@ -30,9 +30,9 @@ type part struct {
 	data []byte
 }
 
-func recorded(t *testing.T) (parts []part) {
+func recorded(t *testing.T, file string) (parts []part) {
 	t.Helper()
-	zipped, err := os.ReadFile("testdata/version1.gz")
+	zipped, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func replay(t *testing.T, version uint64) (entries int, different []string) {
 	differs := func(format string, args ...any) {
 		different = append(different, fmt.Sprintf("log %d, entry %d: ", log, index)+fmt.Sprintf(format, args...))
 	}
-	for _, p := range recorded(t) {
+	for _, p := range recorded(t, "testdata/version1.gz") {
 		switch p.kind {
 		case 's':
 			restored, err := core.Restore(p.data)

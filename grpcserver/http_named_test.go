@@ -178,3 +178,36 @@ func TestHTTPNamedGrantsOfTheLargestPoolAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestHTTPShortageIsListedAndMeasured(t *testing.T) {
+	inPhoneLab(t, func(t *testing.T, s *running, u httpUser) {
+		wantGauge := func(want float64) {
+			t.Helper()
+			if got := gathered(t, s.Server)["dlm_pool_blocked{phones}"]; got != want {
+				t.Errorf("dlm_pool_blocked is %v, want %v", got, want)
+			}
+		}
+		u.must(phonesPool+"/disable", fields{"names": []string{"pixel"}})
+		wantGauge(0)
+		u.batcher("batch").expect(op(1, "acquire", "lock", "phones", "selector", "os=android"), 202, "")
+		wantGauge(1)
+		const shortage = `{"selector":"os=android","needed":1,"in_service":0,"waiters":1,"disabled":[0],"disabled_names":["pixel"]}`
+		const blocked = `"blocked":true,"shortages":[` + shortage + `],"short_waiters":1`
+		u.get(phonesPool).wantParts(t, 200, blocked)
+		u.get("/v1/overview").wantParts(t, 200, `"blocked_pools":1`, blocked)
+		u.get(phonesLock).wantParts(t, 200, blocked, `"missing_slots":1,"shortage":`+shortage)
+		u.must(phonesPool+"/enable", fields{"names": []string{"pixel"}})
+		wantGauge(0)
+	})
+}
+
+func TestHTTPSelectorCompares(t *testing.T) {
+	inPhoneLab(t, func(t *testing.T, _ *running, u httpUser) {
+		u.must("/v1/sessions", fields{}).wantParts(t, 200, `"comparisons"`)
+		u.must(phonesPool+"/apply", fields{"prune": true, "inventory": []fields{
+			{"name": "old", "attributes": fields{"version": "17.5"}}, {"name": "new", "attributes": fields{"version": "17.10"}},
+		}})
+		u.must(phonesLock+"/acquire", fields{"selector": "version>=17.6"}).wantParts(t, 200, `"name":"new"`)
+		u.post(phonesLock+"/acquire", fields{"selector": "version<=17.5"}).wantParts(t, 400, "the only comparisons")
+	})
+}
