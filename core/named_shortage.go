@@ -30,7 +30,7 @@ func (n *namedSlots) shortage(d claims.Demand) *dlmv1.Shortage {
 	disabled := n.queue.Matches(d).Without(n.queue.InService())
 	s := &dlmv1.Shortage{
 		Selector: string(d.Selector), Needed: d.Weight, InService: n.usable(d).Len(),
-		Waiters: uint64(n.queue.Waiting(d)),
+		Waiters: uint64(n.queue.Waiting(d)), Disabled: make([]uint64, 0, disabled.Len()),
 	}
 	if d.Below < anySlot {
 		s.SlotsBelow = d.Below

@@ -48,6 +48,7 @@ func (c *Core) poolInfo(p *pool) *dlmv1.PoolInfo {
 		info.Named = true
 		info.Vacant = rangesOf(inventory.Below(p.size).Without(p.named.inventory.Present()))
 		p.named.addShortages(info)
+		c.scanned += uint64(p.named.queue.Groups())
 	}
 	l := c.locks.byName[p.name]
 	if l == nil {
