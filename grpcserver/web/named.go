@@ -17,7 +17,7 @@ type slotDescription struct {
 type namedSlot struct {
 	Number uint64 `json:"number" doc:"Slot number."`
 	slotDescription
-	Dirty bool `json:"dirty" doc:"True unless the last holder released the slot as clean. A hold has the mark from before its grant."`
+	Dirty bool `json:"dirty" doc:"True unless the last holder released the slot as clean, and it has since been neither enabled nor given other attributes. A hold has the mark from before its grant."`
 }
 
 // attributes becomes an object only when it is written. Until then it shares the lock table's text.

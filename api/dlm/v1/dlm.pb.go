@@ -299,8 +299,9 @@ const (
 	ChangePool_KIND_ENABLE  ChangePool_Kind = 3
 	// Fails with REASON_IN_USE while the pool has holders or waiters.
 	ChangePool_KIND_REMOVE ChangePool_Kind = 4
-	// Replaces the inventory, and defines the pool if necessary. A name keeps its number and its marks.
+	// Replaces the inventory, and defines the pool if necessary. A name keeps its number, and stays disabled.
 	// Fails with REASON_IN_USE if it would change or remove a held slot. Since Batch.version 9.
+	// Since version 10, attributes may change under an exclusive hold.
 	ChangePool_KIND_APPLY ChangePool_Kind = 5
 )
 
@@ -3234,6 +3235,7 @@ type NamedSlot struct {
 	// As in "nfc=yes,os=android". A value has no comma, but may have "=". The history omits them.
 	Attributes string `protobuf:"bytes,2,opt,name=attributes,proto3" json:"attributes,omitempty"`
 	// The last holder has not released the slot with Ending.clean. A hold has the mark from before its grant.
+	// Since Batch.version 10, a slot also becomes dirty when it is enabled, or when its attributes change.
 	Dirty         bool `protobuf:"varint,3,opt,name=dirty,proto3" json:"dirty,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
