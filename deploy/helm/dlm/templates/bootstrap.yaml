@@ -17,7 +17,7 @@ runs post-install hooks only after the pods are ready, which they are not withou
 {{- $wayOut = or $wayOut (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .)) }}
 {{- end }}
 {{- if not $wayOut }}
-{{- fail (printf "a cluster was created here before, and its volumes are gone. Restore a backup as docs/kubernetes.md describes, or run 'kubectl delete configmap %s' to start over without data" $record) }}
+{{- fail (printf "a cluster was created here before, and its volumes are gone. Restore a backup as docs/kubernetes.md describes, or run 'kubectl -n %s delete configmap %s' to start over without data" .Release.Namespace $record) }}
 {{- end }}
 {{- end }}
 
