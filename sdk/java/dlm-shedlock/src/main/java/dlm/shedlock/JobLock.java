@@ -83,9 +83,15 @@ final class JobLock implements SimpleLock {
     }
     String message = "a job has ended after it " + loss.message();
     if (loss.cause() == Loss.Cause.LEASE_EXPIRED || loss.cause() == Loss.Cause.SESSION_EXPIRED) {
-      message += "; the lock stays taken for its lockAtMostFor, unless `dlm revoke --now` frees it";
+      message += "; the lock stays taken for its lockAtMostFor, unless you run: " + revocation();
     }
     LOG.log(Level.WARNING, message);
+  }
+
+  /** Has the token, so that it cannot stop a later run of the job. */
+  private String revocation() {
+    String quotedName = "'" + hold.name().replace("'", "'\\''") + "'";
+    return "dlm revoke --now --token " + hold.token() + " -- " + quotedName;
   }
 
   private void use() {

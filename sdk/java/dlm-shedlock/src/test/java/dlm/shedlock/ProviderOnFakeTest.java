@@ -7,8 +7,10 @@ import dlm.client.Dlm;
 import dlm.testing.FakeCluster;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.logging.Logger;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import org.junit.jupiter.api.AfterEach;
@@ -49,6 +51,24 @@ class ProviderOnFakeTest {
     rival.lock("app/job").acquire();
     shortened.unlock();
     assertEquals(List.of("rival"), fake.holders("app/job"));
+  }
+
+  @Test
+  void theAdviceForALostJobNamesItsHold() {
+    var configuration = new LockConfiguration(Instant.now(), "Ann's", HOUR, Duration.ZERO);
+    SimpleLock job = provider.lock(configuration).orElseThrow();
+    long token = provider.hold("Ann's").token();
+    fake.lose("app/Ann's");
+    List<String> warnings = new ArrayList<>();
+    Logger logger = Logger.getLogger("dlm.shedlock");
+    logger.setFilter(entry -> !warnings.add(entry.getMessage()));
+    try {
+      job.unlock();
+    } finally {
+      logger.setFilter(null);
+    }
+    String command = "dlm revoke --now --token " + token + " -- 'app/Ann'\\''s'";
+    assertTrue(warnings.stream().anyMatch(text -> text.endsWith(command)), warnings.toString());
   }
 
   @Test
