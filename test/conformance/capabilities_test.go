@@ -24,6 +24,7 @@ const (
 	hasSemaphores
 	hasPools
 	hasNamedSlots
+	hasComparisons
 	hasGroups
 	hasHoldLimits
 	hasExtend
@@ -69,6 +70,7 @@ var capabilityNames = map[string]capability{
 	"semaphores":         hasSemaphores,
 	"pools":              hasPools,
 	"named-slots":        hasNamedSlots,
+	"comparisons":        hasComparisons,
 	"several-locks":      hasGroups,
 	"hold-limit":         hasHoldLimits,
 	"extend":             hasExtend,

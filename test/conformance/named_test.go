@@ -35,20 +35,42 @@ func twoOf(asked request) request {
 func (r *run) applyPhones(names ...string) { r.applyInventory(phonePool, names...) }
 
 func (r *run) applyInventory(pool string, names ...string) {
-	command := protocol.Command{Op: "apply", Request: request{Lock: r.prefix + pool}}
-	var specs []client.SlotSpec
+	var slots []protocol.Slot
 	for _, name := range names {
-		command.Inventory = append(command.Inventory, protocol.Slot{Name: name, Attributes: phones[name].Attributes})
-		specs = append(specs, client.SlotSpec{Name: name, Attributes: phones[name].Attributes})
+		slots = append(slots, protocol.Slot{Name: name, Attributes: phones[name].Attributes})
 	}
+	r.applySlots(pool, slots)
+}
+
+func (r *run) applySlots(pool string, slots []protocol.Slot) {
 	if r.inFake() {
-		r.join(r.library).send(command).ok()
+		r.askFakeToApply(pool, slots).ok()
 		return
+	}
+	r.must(harness, r.applyOnServer(pool, slots))
+}
+
+func (r *run) askFakeToApply(pool string, slots []protocol.Slot) *call {
+	return r.join(r.library).send(protocol.Command{Op: "apply", Request: request{Lock: r.prefix + pool}, Inventory: slots})
+}
+
+func (r *run) applyOnServer(pool string, slots []protocol.Slot) error {
+	var specs []client.SlotSpec
+	for _, slot := range slots {
+		specs = append(specs, client.SlotSpec{Name: slot.Name, Attributes: slot.Attributes})
 	}
 	ctx, cancel := r.bounded(harness)
 	defer cancel()
-	_, err := r.cluster.admin.ApplyInventory(ctx, command.Lock, specs, client.PoolPrune())
-	r.must(harness, err)
+	_, err := r.cluster.admin.ApplyInventory(ctx, r.prefix+pool, specs, client.PoolPrune())
+	return err
+}
+
+func (r *run) requireRefusedInventory(slots []protocol.Slot) {
+	if r.inFake() {
+		r.askFakeToApply(phonePool, slots).expect(protocol.Invalid)
+		return
+	}
+	r.require(r.applyOnServer(phonePool, slots) != nil, result, "the inventory %+v was applied", slots)
 }
 
 // phoneUsers defines the pool, and returns n clients.
@@ -148,6 +170,38 @@ func changedInventory(r *run) {
 	a[0].acquire(twoOf(anyPhone)).requirePhones("pixel", "clean iphone").release()
 }
 
+// changedSlots enables and edits clean slots, which makes them dirty unless a clean release follows.
+func changedSlots(r *run) {
+	a, ios := r.phoneUsers(1)[0], phone("os=ios")
+	use := func(want string) {
+		a.acquire(ios).requirePhones(want).markClean().release()
+		r.untilUnused(phonePool)
+	}
+	use("iphone")
+	r.changeNamedPool("enable", "iphone") // it was not disabled
+	use("clean iphone")
+	r.changeNamedPool("disable", "iphone")
+	r.changeNamedPool("enable", "iphone")
+	held := a.acquire(ios).requirePhones("iphone").markClean()
+	r.changeNamedPool("disable", "iphone")
+	r.changeNamedPool("enable", "iphone")
+	edited := []protocol.Slot{{Name: "pixel"}, {Name: "galaxy"}, {Name: "iphone", Attributes: map[string]string{"os": "ios"}}}
+	r.requireRefusedInventory(edited)
+	held.release()
+	r.untilUnused(phonePool)
+	use("clean iphone")
+
+	r.applySlots(phonePool, edited)
+	r.applyPhones("pixel", "galaxy", "iphone")
+	use("iphone")
+
+	whole := a.acquire(request{Lock: phonePool})
+	r.applySlots(phonePool, edited)
+	r.requireRefusedInventory(edited[1:])
+	r.applyPhones("pixel", "galaxy", "iphone", "spare")
+	whole.release()
+}
+
 // ownSelectors asks for a free slot while many callers of the same client wait for another.
 func ownSelectors(r *run) {
 	a := r.phoneUsers(1)[0]
@@ -195,16 +249,22 @@ func (r *run) requireDisabled(waiter *attempt) *hold {
 	return waiter.granted()
 }
 
-// marksAtClose closes a client whose holder has marked its slot.
+// marksAtClose closes clients whose holders have marked their slot.
 func marksAtClose(r *run) {
-	a := r.phoneUsers(2)
-	h := a[0].acquire(phone("os=ios")).markClean().markDisabled()
-	waiter := a[1].enqueue(phone("os=ios"))
-	signal, closing := h.send("lost"), a[0].beginClose()
-	signal.ok()
-	h.send("release").expect("", protocol.Lost, protocol.Other)
-	closing.ok()
-	r.requireDisabled(waiter).requirePhones("clean iphone").release()
+	a, ios := r.phoneUsers(3), phone("os=ios")
+	closeHolder := func(h *hold) {
+		signal, closing := h.send("lost"), h.actor.beginClose()
+		signal.ok()
+		h.send("release").expect("", protocol.Lost, protocol.Other)
+		closing.ok()
+	}
+	clean := a[0].acquire(ios).markClean()
+	next := a[1].enqueue(ios)
+	closeHolder(clean)
+	broken := next.granted().requirePhones("clean iphone").markDisabled()
+	waiter := a[2].enqueue(ios)
+	closeHolder(broken)
+	r.requireDisabled(waiter).requirePhones("iphone").release()
 }
 
 // withoutNamedSlots sends a selector to a cluster that has only plain pools.

@@ -21,6 +21,9 @@ func (s *suite) missingInRelease(l *library) (missing capability) {
 	if s.isOfRelease(l, "0.3", "0.4", "0.5", "0.6", "0.7", "0.8", "0.9") {
 		missing |= hasNamedSlots | playsOutages
 	}
+	if s.isOfRelease(l, "0.3", "0.4", "0.5", "0.6", "0.7", "0.8", "0.9", "0.10") {
+		missing |= hasComparisons
+	}
 	if l.name == "java" && s.isOfRelease(l, "0.8") {
 		missing |= hasFake
 	}
@@ -49,6 +52,8 @@ var knownFaults = []knownFault{
 	{[]string{"missed-pause", "forgotten-extend"}, []string{"0.3", "0.4", "0.5", "0.6", "0.7", "0.8"}, hasHoldLimits},
 	// The limit of an unanswered extension ignores the drift bound.
 	{[]string{"unanswered-drift"}, []string{"0.6", "0.7", "0.8", "0.9"}, hasExtend},
+	// A fake leaves an enabled or edited slot clean, and refuses edits under an exclusive hold.
+	{[]string{"changed-slots"}, []string{"0.10"}, hasFake},
 	// Kept connections outlive their certificate and their address. Earlier releases keep none.
 	{[]string{"new-certificate", "moved-name"}, []string{"0.3", "0.4", "0.5", "0.6", "0.7", "0.8"}, speaksHTTP},
 	// A waiter keeps the watermark below a dropped write, and a hello shortens nothing that is running.

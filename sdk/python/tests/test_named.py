@@ -14,6 +14,7 @@ from dlm import _pool
 setUpModule = test_pools.setUpModule
 
 PHONES = {"pixel": {"os": "android"}, "iphone": {"os": "ios"}}
+VERSIONS = {"a": "2", "b": "2.10", "c": "1.9"}
 
 
 class Operator(test_pools.Operator):
@@ -27,7 +28,7 @@ class Operator(test_pools.Operator):
 
 class Program(test_pools.Program):
     async def take(self) -> None:
-        select = self.random.choice([None, None, "os=x", "os!=x", "name=a", "name!=b,os!="])
+        select = self.random.choice([None, None, "os=x", "os!=x", "name=a", "name!=b,os!=", "v>=2", "v<2.1"])
         if select is None:
             await super().take()
             return
@@ -50,6 +51,8 @@ class Program(test_pools.Program):
             return await super().change()
         names = self.random.sample("abcd", self.random.choice([3, 4, 4]))
         slots = {name: {"os": self.random.choice("xy") if name == "d" else "x"} for name in names}
+        for name in slots.keys() & VERSIONS.keys():
+            slots[name]["v"] = VERSIONS[name]
         try:
             return self.world.apply_inventory(self.name, slots)
         except dlm.Error as e:

@@ -143,6 +143,8 @@ export class Cluster {
   pools = false;
   /** Likewise, whether a batch can have a selector. */
   namedSlots = false;
+  /** Likewise, whether a selector can have the operators >= and <. */
+  comparisons = false;
   /** Whether the client has warned that a proxy refuses to list holds. */
   warnedOfListing = false;
   readonly #clusterOf = new Map<Server, string>();

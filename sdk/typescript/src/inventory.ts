@@ -42,8 +42,9 @@ export class Inventory {
     const unusedFirst = Array.from({ length: MOST_POOL_SLOTS }, (_, index) => (this.size + index) % MOST_POOL_SLOTS);
     const numbers = unusedFirst.filter((number) => !staying.some((slot) => slot.number === number));
     this.slots = [...devices].map(([name, attributes]) => {
-      const { number, dirty } = staying.find((slot) => slot.name === name) ?? { number: numbers.shift()!, dirty: true };
-      return { number, name, attributes, dirty };
+      const before = staying.find((slot) => slot.name === name);
+      if (before && isDeepStrictEqual(before.attributes, attributes)) return before;
+      return { number: before?.number ?? numbers.shift()!, name, attributes, dirty: true };
     });
     this.slots.sort((a, b) => a.number - b.number);
     this.size = Math.max(this.size, this.slots.at(-1)!.number + 1);

@@ -56,6 +56,7 @@ export class Opener {
     cluster.groups = this.batches && features.includes("batch_also");
     cluster.pools = this.batches && features.includes("pools");
     cluster.namedSlots = this.batches && features.includes("named_slots");
+    cluster.comparisons = features.includes("comparisons");
     cluster.deletes = features.includes("batch_delete");
     cluster.tokens.openedWith(opened.exchange.token);
     cluster.kept.onSession(() => this.#mayHaveSessions());

@@ -41,7 +41,8 @@ export interface LockOptions extends LeadOptions {
    */
   pool?: boolean;
   /**
-   * Takes only named slots that meet all terms, as in "os=android,name!=pixel-a". It implies `pool`. Fails
+   * Takes only named slots that meet all terms, as in "os=android,name!=pixel-a,version>=13". The operators
+   * `>=` and `<` compare numbers separated by dots, and match no other value. It implies `pool`. Fails
    * with the reason "other_permits" if too few slots match, and waits while they are disabled.
    */
   select?: string;

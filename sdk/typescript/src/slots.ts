@@ -7,18 +7,19 @@ export interface Slot {
   readonly number: number;
   readonly name: string;
   readonly attributes: Readonly<Record<string, string>>;
-  /** True unless its previous holder called `markClean`. */
+  /** True unless its previous holder called `markClean`. Enabling it, or changing its attributes, makes it dirty again. */
   readonly dirty: boolean;
 }
 
 export interface Term {
   readonly key: string;
+  readonly operator: "=" | "!=" | ">=" | "<";
   readonly value: string;
-  readonly negated: boolean;
 }
 
 const MOST_TERMS = 8;
 const MOST_SELECTOR_BYTES = 1024;
+const DOTTED_NUMBER = /^\d+(\.\d+)*$/;
 
 export function checkAttribute(key: string, value: unknown): void {
   if (!/^[a-z][a-z0-9_]*$/.test(key)) throw new InvalidArgumentError(`the key "${key}" must begin with a-z, and have only a-z, 0-9 and _`);
@@ -39,14 +40,38 @@ export function parseSelector(selector: unknown): Term[] {
 }
 
 function parseTerm(text: string): Term {
-  const [, key = "", operator, value = ""] = /^(.*?)(!?=)(.*)$/s.exec(text) ?? [];
-  if (!operator) throw new InvalidArgumentError(`the selector's term "${text}" is neither KEY=VALUE nor KEY!=VALUE`);
+  // The operator directly follows the key, so the value of "note=a<b" is "a<b".
+  const [, key = "", operator, value = ""] = /^([^=!<>]*)(=|!=|>=|<)(.*)$/s.exec(text) ?? [];
+  if (!operator) throw new InvalidArgumentError(`the selector's term "${text}" is neither KEY=VALUE nor KEY!=VALUE, KEY>=NUMBER or KEY<NUMBER`);
   checkAttribute(key, value);
-  return { key, value, negated: operator === "!=" };
+  const term = { key, operator: operator as Term["operator"], value };
+  if (operator === "<" && value.startsWith("=")) {
+    throw new InvalidArgumentError(`the selector's term "${text}" has <=, but the only comparisons are >= and <`);
+  }
+  if (isComparison(term) && !DOTTED_NUMBER.test(value)) {
+    throw new InvalidArgumentError(`the bound in "${text}" must be numbers separated by dots, such as 13 or 17.5`);
+  }
+  return term;
 }
 
-export function matches(slot: Slot, { key, value, negated }: Term): boolean {
-  const attribute = Object.hasOwn(slot.attributes, key) ? slot.attributes[key] : "";
+export function isComparison({ operator }: Term): boolean {
+  return operator === ">=" || operator === "<";
+}
+
+export function matches(slot: Slot, term: Term): boolean {
+  const { key, operator, value } = term;
+  const attribute = Object.hasOwn(slot.attributes, key) ? slot.attributes[key]! : "";
   const found = key === "name" ? slot.name : attribute;
-  return (found === value) !== negated;
+  if (!isComparison(term)) return (found === value) === (operator === "=");
+  return DOTTED_NUMBER.test(found) && isBelow(found, value) === (operator === "<");
+}
+
+/** Compares dotted numbers part by part. A missing part counts as 0. */
+function isBelow(number: string, bound: string): boolean {
+  const own = number.split(".").map(BigInt);
+  for (const [index, other] of bound.split(".").map(BigInt).entries()) {
+    const part = own[index] ?? 0n;
+    if (part !== other) return part < other;
+  }
+  return false;
 }

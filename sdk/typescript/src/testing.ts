@@ -242,9 +242,13 @@ class Pool {
     }
     const inventory = (this.inventory ??= new Inventory());
     const exclusive = holders.some(({ hold }) => !hold.request.shared);
-    const taken = exclusive ? this.numbers() : this.lock.taken().map(([slot]) => slot);
-    const held = inventory.alteredBy(devices).find(({ number }) => taken.includes(number));
-    if (held) throw new InvalidArgumentError(`the held slot "${held.name}" cannot be changed or removed`, "in_use");
+    const taken = this.lock.taken().map(([slot]) => slot);
+    for (const slot of inventory.alteredBy(devices)) {
+      if (taken.includes(slot.number)) throw new InvalidArgumentError(`the held slot "${slot.name}" cannot be changed or removed`, "in_use");
+      if (exclusive && !devices.has(slot.name)) {
+        throw new InvalidArgumentError(`"${slot.name}" cannot be removed under an exclusive hold`, "in_use");
+      }
+    }
     const removed = inventory.apply(devices);
     this.size = inventory.size;
     for (const slot of this.disabled) if (removed.includes(slot) || slot >= this.size) this.disabled.delete(slot);
@@ -547,7 +551,8 @@ export class Fake {
 
   /**
    * Defines a pool of named slots, as in `{ "pixel-a": { os: "android" } }`, or replaces its inventory.
-   * Returns the number of rejected waiters. Throws InvalidArgumentError if a held slot would change.
+   * Returns the number of rejected waiters. Throws InvalidArgumentError if a held slot would change,
+   * but an exclusive hold prevents only removals. A slot whose attributes change becomes dirty.
    */
   applyInventory(name: string, slots: Readonly<Record<string, Readonly<Record<string, string>>>>): number {
     checkName(name);
@@ -581,9 +586,10 @@ export class Fake {
     return this.#table.lock(name).reviseQueue();
   }
 
-  /** Puts a slot back into service. That rejects no waiter, so it returns 0. */
+  /** Puts a slot back into service, a named one as dirty. That rejects no waiter, so it returns 0. */
   enableSlot(name: string, slot: number): number {
-    this.#poolOf(name, slot).disabled.delete(slot);
+    const { disabled, inventory } = this.#poolOf(name, slot);
+    if (disabled.delete(slot)) inventory?.mark([slot], { dirty: true });
     this.#table.serve([this.#table.lock(name)]);
     return 0;
   }

@@ -59,7 +59,7 @@ async function play(world, seed, named) {
 
   function select() {
     if (waiting().length === 8) return;
-    const options = { select: pick(["os=x", "os!=x", "name=p", "name!=q,constructor="]), weight: pick([1, 1, 2]) };
+    const options = { select: pick(["os=x", "os!=x", "name=p", "name!=q,constructor=", "v>=2", "v<2.1"]), weight: pick([1, 1, 2]) };
     const job = { names: [a], outcome: "waiting" };
     jobs.add(job);
     client.acquire(a, options).then(
@@ -69,7 +69,7 @@ async function play(world, seed, named) {
   }
 
   async function apply() {
-    const slots = { p: { os: "x" }, q: { os: "x" }, r: {}, s: { os: pick(["x", "y"]) } };
+    const slots = { p: { os: "x", v: "2" }, q: { os: "x", v: "2.10" }, r: {}, s: { os: pick(["x", "y"]) } };
     delete slots[pick(["p", "r", "none", "none"])];
     try {
       return await world.applyInventory(pick([a, a, b]), slots);

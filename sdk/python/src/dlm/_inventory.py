@@ -42,7 +42,8 @@ class Inventory:
         self.slots = {}
         for name, attributes in devices.items():
             slot = staying.get(name) or Slot(next(numbers), name, {}, dirty=True)
-            self.slots[slot.number] = dataclasses.replace(slot, attributes=dict(attributes))
+            dirty = slot.dirty or slot.attributes != attributes
+            self.slots[slot.number] = Slot(slot.number, name, dict(attributes), dirty)
         self.size = max(self.size, max(self.slots) + 1)
         return removed
 

@@ -32,7 +32,9 @@ _NEEDED_TO = {  # by feature
     "batch_also": "acquire several locks at once",
     "pools": "have pools",
     "named_slots": "select named slots",
+    "comparisons": "select slots with >= or <",
 }
+_OF_POOLS = {"pools", "named_slots", "comparisons"}
 
 
 class SessionPlacer:
@@ -161,7 +163,7 @@ class SessionPlacer:
             self._route.failures.clear()
             if isinstance(e, LimitExceeded) and self._sessions:
                 self._full, self._full_until = e, _clock.now() + _FULL_PAUSE
-                self._refuse_needing({"pools", "named_slots"}.difference(self._sessions[-1].window.features))
+                self._refuse_needing(_OF_POOLS.difference(self._sessions[-1].window.features))
             else:
                 self._refuse_starved(e)
         self._opening = None

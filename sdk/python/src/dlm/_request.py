@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from ._errors import InvalidArgument
+from ._slots import parse_selector
 
 quote = json.encoder.encode_basestring_ascii  # what json.dumps does with a string, in far fewer steps
 
@@ -87,7 +88,8 @@ class Request:
         if also:
             fields["also"], self.feature = also, "batch_also"
         elif "selector" in fields:
-            self.feature = "named_slots"
+            compares = any(term.compares for term in parse_selector(fields["selector"]))
+            self.feature = "comparisons" if compares else "named_slots"
             self.queues = (f"{name}\0{fields['selector']}\0{fields['weight']}",)
         elif "pool" in fields:
             self.feature = "pools"

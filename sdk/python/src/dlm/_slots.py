@@ -1,5 +1,6 @@
 """Named slots: their descriptions, the selectors that choose them, and a holder's reports."""
 
+import itertools
 import json
 import re
 from collections.abc import Mapping
@@ -12,12 +13,17 @@ _MOST_TERMS = 8
 _MOST_SELECTOR_BYTES = 1024
 _MOST_WHY_BYTES = 256
 _KEY = re.compile(r"[a-z][a-z0-9_]*")
+_TERM = re.compile(r"([^=!<>]*)(=|!=|>=|<)(.*)", re.DOTALL)  # so the value of "note=a<b" is "a<b"
+_DOTTED_NUMBER = re.compile(r"[0-9]+(\.[0-9]+)*")
 _NOT_IN_VALUES = re.compile(r"[,\x00-\x1f\x7f-\x9f\ud800-\udfff]")
 
 
 @dataclass(frozen=True)
 class Slot:
-    """A slot of a named pool. It is dirty unless its previous holder called `mark_clean`."""
+    """A slot of a named pool. It is dirty unless its previous holder called `mark_clean`.
+
+    Enabling it, or changing its attributes, makes it dirty again.
+    """
 
     number: int
     name: str
@@ -41,12 +47,29 @@ def check_attribute(key: str, value: str) -> None:
 @dataclass(frozen=True)
 class Term:
     key: str
+    operator: str
     value: str
-    negated: bool
+
+    @property
+    def compares(self) -> bool:
+        return self.operator in (">=", "<")
 
     def matches(self, slot: Slot) -> bool:
         found = slot.name if self.key == "name" else slot.attributes.get(self.key, "")
-        return (found == self.value) != self.negated
+        if not self.compares:
+            return (found == self.value) == (self.operator == "=")
+        if not _DOTTED_NUMBER.fullmatch(found):
+            return False
+        return _is_below(found, self.value) == (self.operator == "<")
+
+
+def _is_below(number: str, bound: str) -> bool:
+    """Compares dotted numbers part by part. A missing part counts as 0."""
+    for own, other in itertools.zip_longest(number.split("."), bound.split("."), fillvalue="0"):
+        width = max(len(own), len(other))  # int() refuses very long numbers
+        if own.zfill(width) != other.zfill(width):
+            return own.zfill(width) < other.zfill(width)
+    return False
 
 
 def parse_selector(selector: str) -> list[Term]:
@@ -61,11 +84,15 @@ def parse_selector(selector: str) -> list[Term]:
 
 
 def _parse_term(text: str) -> Term:
-    key, operator, value = text.partition("=")
-    if not operator:
-        raise InvalidArgument(f"the selector's term {text!r} is neither KEY=VALUE nor KEY!=VALUE")
-    term = Term(key.removesuffix("!"), value, negated=key.endswith("!"))
+    if not (parts := _TERM.fullmatch(text)):
+        forms = "KEY=VALUE nor KEY!=VALUE, KEY>=NUMBER or KEY<NUMBER"
+        raise InvalidArgument(f"the selector's term {text!r} is neither {forms}")
+    term = Term(*parts.groups())
     check_attribute(term.key, term.value)
+    if term.operator == "<" and term.value.startswith("="):
+        raise InvalidArgument(f"the selector's term {text!r} has <=, but the only comparisons are >= and <")
+    if term.compares and not _DOTTED_NUMBER.fullmatch(term.value):
+        raise InvalidArgument(f"the bound in {text!r} must be numbers separated by dots, such as 13 or 17.5")
     return term
 
 

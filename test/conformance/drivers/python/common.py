@@ -23,7 +23,7 @@ CAPABILITIES: list[str] = [
     "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
     "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
     "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
-    "named-slots", "fake-outages",
+    "named-slots", "comparisons", "fake-outages",
 ]
 
 _ERRORS = [

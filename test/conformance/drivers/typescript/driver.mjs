@@ -15,7 +15,7 @@ const CAPABILITIES = [
   "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
   "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
   "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
-  "named-slots", "fake-outages",
+  "named-slots", "comparisons", "fake-outages",
 ];
 
 class Cancelled extends Error {}

@@ -48,9 +48,12 @@ public interface LockRequest {
    * "os=android,name!=pixel-a"}. A missing attribute counts as empty. A further call adds its
    * terms.
    *
+   * <p>The operators {@code >=} and {@code <} compare numbers separated by dots, part by part, as
+   * in {@code "version>=17.5"}. Any other value matches neither.
+   *
    * <p>The acquire waits while the matching slots are disabled. It fails with {@link
    * InvalidArgumentException} if too few match, and with {@link ServerTooOldException} if the
-   * cluster does not support named slots.
+   * cluster does not support named slots, or these two operators.
    *
    * @throws InvalidArgumentException if the selector is empty or malformed, or this is no pool
    * @throws UnsupportedOperationException in another implementation that does not override it

@@ -10,7 +10,8 @@ import java.util.TreeMap;
  * @param number its number in {@link Hold#slots}
  * @param name its name, which is unique in the pool
  * @param attributes its attributes, sorted by key
- * @param dirty true unless the previous holder called {@link Hold#markClean} before its release
+ * @param dirty true unless the previous holder called {@link Hold#markClean} before its release.
+ *     Enabling the slot, or changing its attributes, makes it dirty again
  */
 public record NamedSlot(int number, String name, Map<String, String> attributes, boolean dirty) {
   /** Copies the attributes. */

@@ -118,10 +118,12 @@ public final class FakeCluster implements AutoCloseable {
 
   /**
    * Defines a pool of named slots or replaces its slots, as {@code dlm pools apply --prune} does.
-   * Returns the number of rejected waiters. A name keeps its number and its marks.
+   * Returns the number of rejected waiters. A name keeps its number and its marks, but a slot whose
+   * attributes change becomes dirty.
    *
    * @param slots each with its attributes, and its name under the key {@code "name"}
-   * @throws InvalidArgumentException if a slot is invalid, or a held one would change
+   * @throws InvalidArgumentException if a slot is invalid, or a held one would change. An exclusive
+   *     hold prevents only removals
    */
   public int applyInventory(String name, List<Map<String, String>> slots) {
     return call(() -> server.pools.apply(name, slots));
@@ -152,7 +154,7 @@ public final class FakeCluster implements AutoCloseable {
   }
 
   /**
-   * Puts a slot back into service. That rejects no waiter, so it returns 0.
+   * Puts a slot back into service, a named one as dirty. That rejects no waiter, so it returns 0.
    *
    * @throws NotFoundException if there is no such pool
    */

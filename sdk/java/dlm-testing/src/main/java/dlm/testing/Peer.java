@@ -30,7 +30,7 @@ import java.util.stream.Stream;
  * Cancel.
  */
 final class Peer {
-  private static final long BATCH_VERSION = 9;
+  private static final long BATCH_VERSION = 10;
   private static final long WINDOW = 1024;
 
   private final LockTable locks;

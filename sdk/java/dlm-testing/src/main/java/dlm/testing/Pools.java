@@ -38,16 +38,18 @@ final class Pools {
     Pool pool = lock.pool == null ? new Pool() : lock.pool;
     Inventory edited = pool.inventory.edit(slots);
     BitSet changed = pool.inventory.changedOrRemovedIn(edited);
+    BitSet removed = pool.inventory.removedIn(edited);
     for (Grant hold : lock.holders) {
-      if (!pool.isNamed() || Pool.occupiedBy(hold).intersects(changed)) {
+      BitSet forbidden = hold.claim.isShared() ? changed : removed;
+      if (!pool.isNamed() || Pool.occupiedBy(hold).intersects(forbidden)) {
         throw new Rejection(
             REASON_IN_USE, "cannot name, change or remove a held slot of \"" + name + "\"");
       }
     }
     BitSet staying = edited.present();
-    staying.andNot(pool.inventory.removedIn(edited));
+    staying.andNot(removed);
     pool.disabled.and(staying);
-    pool.clean.and(staying);
+    pool.clean.andNot(changed);
     pool.inventory = edited;
     lock.pool = pool;
     return rejectUnservable(lock);
@@ -88,7 +90,11 @@ final class Pools {
   void enable(String name, int slot) {
     Validation.checkRange("the slot", slot, Pool.MAX_SLOTS - 1);
     Lock lock = locks.get(name);
-    poolWith(lock, slot).disabled.clear(slot);
+    Pool pool = poolWith(lock, slot);
+    if (pool.disabled.get(slot)) {
+      pool.disabled.clear(slot);
+      pool.clean.clear(slot);
+    }
     locks.markUnserved(lock);
   }
 

@@ -4,18 +4,31 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import dlm.client.InvalidArgumentException;
 import dlm.client.NamedSlot;
+import java.math.BigInteger;
 import java.util.Arrays;
 import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
-/** Terms such as {@code os=android,name!=pixel-a}, by the server's rules. A slot must meet all. */
+/** Terms such as {@code os=android,version>=13}, by the server's rules. A slot must meet all. */
 public final class Selector {
   private static final int MAX_TERMS = 8;
   private static final int MAX_BYTES = 1 << 10;
 
-  private record Term(String key, String value, boolean negated) {
+  /** The operator directly follows the key, so the value of {@code note=a<b} is {@code a<b}. */
+  private static final Pattern TERM = Pattern.compile("([^=!<>]*)(=|!=|>=|<)(.*)", Pattern.DOTALL);
+
+  private record Term(String key, String operator, String value) {
+    boolean compares() {
+      return operator.equals(">=") || operator.equals("<");
+    }
+
     boolean matches(NamedSlot slot) {
       String actual = key.equals("name") ? slot.name() : slot.attributes().getOrDefault(key, "");
-      return actual.equals(value) != negated;
+      if (!compares()) {
+        return actual.equals(value) == operator.equals("=");
+      }
+      return isDottedNumber(actual) && isBelow(actual, value) == operator.equals("<");
     }
   }
 
@@ -44,16 +57,42 @@ public final class Selector {
   }
 
   private static Term parseTerm(String text) {
-    int equals = text.indexOf('=');
-    if (equals < 0) {
-      throw new InvalidArgumentException(
-          "the selector's term \"" + text + "\" is neither KEY=VALUE nor KEY!=VALUE");
+    Matcher parts = TERM.matcher(text);
+    if (!parts.matches()) {
+      throw invalidTerm(text, "is neither KEY=VALUE nor KEY!=VALUE, KEY>=NUMBER or KEY<NUMBER");
     }
-    boolean negated = text.startsWith("!", equals - 1);
-    String key = text.substring(0, negated ? equals - 1 : equals);
-    String value = text.substring(equals + 1);
-    checkPair(key, value);
-    return new Term(key, value, negated);
+    Term term = new Term(parts.group(1), parts.group(2), parts.group(3));
+    checkPair(term.key, term.value);
+    if (term.operator.equals("<") && term.value.startsWith("=")) {
+      throw invalidTerm(text, "has <=, but the only comparisons are >= and <");
+    }
+    if (term.compares() && !isDottedNumber(term.value)) {
+      throw invalidTerm(text, "needs numbers separated by dots as its bound, such as 13 or 17.5");
+    }
+    return term;
+  }
+
+  private static InvalidArgumentException invalidTerm(String text, String problem) {
+    return new InvalidArgumentException("the selector's term \"" + text + "\" " + problem);
+  }
+
+  /** A single pattern would need a stack frame for each part. */
+  private static boolean isDottedNumber(String text) {
+    return Arrays.stream(text.split("\\.", -1)).allMatch(part -> part.matches("[0-9]+"));
+  }
+
+  /** Compares dotted numbers part by part. A missing part counts as 0. */
+  private static boolean isBelow(String number, String bound) {
+    String[] own = number.split("\\.", -1);
+    String[] other = bound.split("\\.", -1);
+    for (int i = 0; i < other.length; i++) {
+      BigInteger part = i < own.length ? new BigInteger(own[i]) : BigInteger.ZERO;
+      int order = part.compareTo(new BigInteger(other[i]));
+      if (order != 0) {
+        return order < 0;
+      }
+    }
+    return false;
   }
 
   /** Validates the key and value of a term or of an attribute. */
@@ -69,6 +108,11 @@ public final class Selector {
       throw new InvalidArgumentException(
           "the value of \"" + key + "\" has a comma or a control character");
     }
+  }
+
+  /** Reports whether a term has one of the operators {@code >=} and {@code <}. */
+  public boolean compares() {
+    return terms.stream().anyMatch(Term::compares);
   }
 
   public boolean matches(NamedSlot slot) {

@@ -49,6 +49,7 @@ public class Driver {
           "semaphores",
           "pools",
           "named-slots",
+          "comparisons",
           "several-locks",
           "hold-limit",
           "extend",

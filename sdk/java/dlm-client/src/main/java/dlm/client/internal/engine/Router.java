@@ -96,6 +96,11 @@ public final class Router {
     }
   }
 
+  /** Returns the format of log entries in the leader's latest hello. */
+  long batchVersion() {
+    return leader.getBatchVersion();
+  }
+
   /** The link has shown that a leader serves it. */
   void onServed() {
     silence.cancel();
