@@ -69,6 +69,16 @@ class Rule(WithFake):
         self.assertEqual(self.slots_taken(), [])
         self.assertIsInstance(self.other.submit(self.gpus.release).exception(), RuntimeError)
 
+    def test_slot_stays_taken_once_its_name_is_known(self) -> None:
+        self.fake.apply_inventory("phones", {"pixel": {}, "iphone": {}})
+        phones = self.client.pool("phones")
+        for name in "pixel", "iphone":
+            phones.acquire()
+            self.assertEqual(phones.named_slots[0].name, name)
+        for holders_left in 2, 0:  # the other thread cannot say which phone it is done with
+            self.other.submit(phones.release).result()
+            self.assertEqual(len(self.fake.holders("phones")), holders_left)
+
     def test_permit_is_freed_at_once_if_no_slot_is_known(self) -> None:
         self.gpus.acquire()
         self.gpus.acquire()
