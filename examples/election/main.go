@@ -22,7 +22,11 @@ func main() {
 		log.Fatal(err)
 	}
 	defer c.Close()
+	campaign(ctx, c)
+}
 
+// campaign leads whenever it can, until ctx is canceled.
+func campaign(ctx context.Context, c *client.Client) {
 	host, _ := os.Hostname()
 	for ctx.Err() == nil {
 		log.Print("not leading: ", c.Lead(ctx, "scheduler", work, client.Value([]byte(host))))

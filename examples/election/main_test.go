@@ -2,8 +2,12 @@ package main
 
 import (
 	"context"
+	"log"
+	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"dlm/client"
 	"dlm/dlmtest"
@@ -34,5 +38,45 @@ func TestPartitionedLeaderStopsFirst(t *testing.T) {
 		server.Cut(first)
 		expect("a stops")
 		expect("b leads")
+	})
+}
+
+// lines passes on what the program logs.
+type lines chan string
+
+func (l lines) Write(line []byte) (int, error) {
+	l <- string(line)
+	return len(line), nil
+}
+
+// await skips lines until one has the text.
+func (l lines) await(text string) {
+	for !strings.Contains(<-l, text) {
+	}
+}
+
+func TestCampaignPausesAndLeadsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logged := make(lines, 1000)
+		log.SetOutput(logged)
+		defer log.SetOutput(os.Stderr)
+		server := dlmtest.Start(t)
+		c := server.Client()
+		go campaign(t.Context(), c)
+		logged.await("leading with")
+
+		server.Cut(c)
+		logged.await("not leading")
+		time.Sleep(time.Minute)
+		server.Mend(c)
+		logged.await("leading with")
+
+		_ = c.Close() // from now on, each round fails at once
+		logged.await("not leading")
+		failed := time.Now()
+		logged.await("not leading")
+		if pause := time.Since(failed); pause < time.Second {
+			t.Errorf("the next round failed after %v, want a pause of a second", pause)
+		}
 	})
 }
