@@ -22,6 +22,9 @@ const (
 	hostBytes    = 64
 )
 
+// Placeholder follows the program in the label of a session that only keeps a position in a queue.
+const Placeholder = " (placeholder)"
+
 // Library returns the label of this process as the user of a library.
 func Library() string {
 	program := "go"

@@ -122,7 +122,7 @@ func TestScripts(t *testing.T) {
 			dlm release; echo "release $?"
 			dlm lock a --wait 20s -- echo next`,
 			0,
-			[]string{"at most", "revoked it: call Ann", "then run 'dlm release'", "renew 70", "append 70", "check 70", "Revoked from", "try 71", "release 70", "the next holder can proceed", "next\n"},
+			[]string{"at most", "revoked it: call Ann", "then run:\n  dlm release a --token ", "renew 70", "append 70", "check 70", "Revoked from", "try 71", "release 70", "the next holder can proceed", "next\n"},
 		},
 		{
 			"revoked now", `

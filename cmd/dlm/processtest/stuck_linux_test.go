@@ -30,7 +30,7 @@ func TestScriptIsToldOfRevocations(t *testing.T) {
 			exits 70 more busy 2>said
 			exits 1 lists free held; exits 1 lists busy waiting
 			lists a held; lists b revoked
-			exits 70 $(grep -o 'dlm release --token [0-9]* b' said)
+			exits 70 $(grep -o 'dlm release b --token .*' said)
 			more free`, []string{`lock "b" (token`, revoked, "The revocation is acknowledged"}},
 		"during a wait that a renewal has restarted": {`
 			more busy & queued

@@ -32,7 +32,7 @@ func (o Owner) Label() client.SessionOption { return client.WithDefaultLabel(o.l
 
 // PlaceholderLabel is the label of a session that only keeps the owner's position in a queue.
 func (o Owner) PlaceholderLabel() client.SessionOption {
-	o.name = cmp.Or(o.name, o.Program) + " (placeholder)"
+	o.name = cmp.Or(o.name, o.Program) + label.Placeholder
 	return o.Label()
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -73,9 +72,10 @@ func (p *progress) run(ctx context.Context) {
 			return
 		}
 		waited, cause := time.Since(began), s.describe(withoutSpans)
-		if first && s.waitsFor(p.script) {
+		if own := s.holdOf(p.script); first && own != nil {
 			fmt.Fprintf(p.out, "dlm: this script already holds lock %q (session in DLM_SESSION); "+
-				"waiting for its lease to expire. Run 'dlm release' to release it.\n", s.name)
+				"waiting for its lease to expire. If the script no longer works under it, run '%s'\n",
+				s.name, cli.ReleaseCommand(s.name, own.GetToken(), p.script))
 			logged = cause
 		}
 		switch {
@@ -158,11 +158,16 @@ func (s waitStatus) terminalLine(waited time.Duration, columns int) string {
 	return start + s.describe(human.Span)
 }
 
-// waitsFor reports whether a session's hold of the lock is in the way of the acquire or the next waiter.
-func (s waitStatus) waitsFor(session uint64) bool {
+// holdOf returns a session's hold of the lock, if it is in the way of the acquire or the next waiter.
+func (s waitStatus) holdOf(session uint64) *dlmv1.Holder {
 	holders := s.obstacle.holders
 	if beyond := s.obstacle.beyond; beyond.GetLock() == s.name {
 		holders = beyond.GetHolders()
 	}
-	return slices.ContainsFunc(holders, func(h *dlmv1.Holder) bool { return h.GetSession() == session })
+	for _, h := range holders {
+		if h.GetSession() == session {
+			return h
+		}
+	}
+	return nil
 }

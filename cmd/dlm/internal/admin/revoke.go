@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,7 +31,8 @@ type RevokeView struct {
 	// BlockedSecs is the longest time for which a revoked hold can still block the next holder.
 	BlockedSecs float64 `json:"blocked_seconds" doc:"longest time that the next holder waits for an acknowledgement; 0 if the caller may not read it"`
 
-	blocked time.Duration
+	blocked  time.Duration
+	blocking []uint64 // the tokens, among those revoked, whose holders have not yet acknowledged
 }
 
 type revokedHold struct {
@@ -61,10 +63,9 @@ func NewRevoke(g *cli.Globals) *cobra.Command {
 		Use:   "revoke NAME | revoke --session ID",
 		Short: "Revoke a lock or a session",
 		Long:  revokeLong + exit.Help,
-		Example: `  dlm revoke nightly --why "the report is wrong, call Ann"
-  dlm revoke deploy --token 3652135817330689
+		Example: `  dlm revoke nightly --token 3652135817330689 --why "the report is wrong, call Ann"
   dlm revoke --session 3933610794022698 --why "host is being replaced"
-  dlm revoke deploy --now --why "host is dead"`,
+  dlm revoke deploy --token 3652135817330689 --now --why "host is dead"`,
 		Args:              f.check,
 		ValidArgsFunction: complete.Lock(g),
 		RunE:              func(_ *cobra.Command, args []string) error { return f.run(g, args) },
@@ -82,6 +83,9 @@ func NewRevoke(g *cli.Globals) *cobra.Command {
 const revokeLong = `Revokes all holds of the lock NAME, or the one selected by --token. With --session, revokes a
 session with all its holds and waits. The tokens become invalid immediately, so appends and renewals
 that use them fail.
+
+Take the token from 'dlm locks NAME'. Without --token, dlm revokes whoever holds the lock at that
+moment, so a late or repeated command stops the next job.
 
 The next holder waits until the previous one acknowledges that it has stopped, or until the lease that
 was running at the time of the revocation expires. 'dlm lock' acknowledges after terminating its
@@ -154,6 +158,9 @@ func (v *RevokeView) revokeLock(ctx context.Context, g *cli.Globals, c *client.C
 	for _, h := range info.GetHolders() {
 		if p := lockview.OfHolder(h, info.Stamp); p.Revoked {
 			v.blocked = max(v.blocked, p.Left)
+			if slices.Contains(v.Tokens, h.GetToken()) {
+				v.blocking = append(v.blocking, h.GetToken())
+			}
 		}
 	}
 	return nil
@@ -202,6 +209,28 @@ func (v *RevokeView) table(w io.Writer) {
 	if v.blocked > 0 {
 		output.Line(w, fmt.Sprintf("the next holder waits up to %s for the previous one to confirm that it has stopped",
 			human.Span(v.blocked)))
-		output.Line(w, "if you are sure that the previous holder is dead, repeat the command with --now")
+		v.adviseOnSkippingTheWait(w)
+	}
+}
+
+// adviseOnSkippingTheWait prints the commands that end the wait. By the time the operator has checked
+// the holder, the lock may have a new one, which these commands spare.
+func (v *RevokeView) adviseOnSkippingTheWait(w io.Writer) {
+	var commands []string
+	if v.Session != 0 {
+		commands = append(commands, fmt.Sprintf("dlm revoke --session %d --now", v.Session))
+	}
+	for _, token := range v.blocking[:min(len(v.blocking), maxNamed)] {
+		commands = append(commands, cli.RevokeCommand(v.Lock, token, "--now"))
+	}
+	if len(commands) == 0 {
+		return
+	}
+	output.Line(w, "to skip that wait, first make sure that the previous holder's work has stopped, then run:")
+	for _, command := range commands {
+		output.Line(w, "  "+command)
+	}
+	if more := len(v.blocking) - maxNamed; more > 0 {
+		output.Line(w, fmt.Sprintf("  and likewise for %s", output.Count(more, "more token")))
 	}
 }

@@ -176,7 +176,8 @@ func restoreError(err error) error {
 		return fmt.Errorf("%w (--token-floor)", err)
 	case errors.Is(err, fs.ErrExist):
 		return fmt.Errorf("%w\nA restore needs an empty directory. "+
-			"Move the existing data aside with 'dlm members set-aside', or choose another directory", err)
+			"Check that this one does not hold an earlier restore, or newer data. "+
+			"Then move it aside with 'dlm members set-aside DIR', or choose another directory", err)
 	}
 	return err
 }

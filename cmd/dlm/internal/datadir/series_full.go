@@ -7,13 +7,12 @@ import (
 	"io"
 	"slices"
 
+	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
 	"dlm/grpcserver"
 	"dlm/wal/osfs"
 )
-
-const adviceOnFullVolume = "Enlarge the volume, delete files from it, or lower --keep"
 
 // createFreeingSpace calls create. If the volume is full, it removes the backups beyond keep, and
 // tries once more.
@@ -34,16 +33,32 @@ func (s series) createFreeingSpace(keep uint64, write func(io.Writer) error) (se
 	}
 	removed, removeErr := removeBackups(surplus)
 	if len(removed) == 0 {
-		return file, v, fmt.Errorf("%w\nNo backup was removed. %s", errors.Join(err, removeErr), adviceOnFullVolume)
+		return file, v, fmt.Errorf("%w\nNo backup was removed. %s", errors.Join(err, removeErr), s.adviceOnFullVolume(header, keep))
 	}
 	s.warn(fmt.Errorf("%s is full; removed %s beyond the newest %d",
 		human.Printable(s.dir), output.Count(len(removed), "backup"), keep))
 	file, v, err = s.create(write)
 	v.Removed = removed
 	if osfs.IsOutOfSpace(err) {
-		err = fmt.Errorf("%w\n%s", err, adviceOnFullVolume)
+		err = fmt.Errorf("%w\n%s", err, s.adviceOnFullVolume(header, keep))
 	}
 	return file, v, err
+}
+
+// adviceOnFullVolume names only the remedies that would free space.
+func (s series) adviceOnFullVolume(cluster grpcserver.BackupHeader, keep uint64) string {
+	files, _ := s.files()
+	own, _ := s.ofCluster(cluster)
+	advice := "Enlarge the volume"
+	if kept := min(keep, uint64(len(own))); kept > 1 {
+		advice += fmt.Sprintf(", or set --keep below %d", kept)
+	}
+	if others := len(files) - len(own); others > 0 {
+		return advice + fmt.Sprintf(". It also has %s of other clusters, which --keep never removes: "+
+			"list them with '%s', and delete those that you no longer need",
+			output.Count(others, "backup"), human.Inert(cli.CommandLine("backup", "--list", "--", s.dir)))
+	}
+	return advice + ". It needs space for one backup more than --keep"
 }
 
 // surplus returns the backups that the newest keep of their cluster supersede. If there are any, it

@@ -48,6 +48,29 @@ func TestLowerKeepFreesAFullVolume(t *testing.T) {
 	}
 }
 
+func TestAdviceOnAFullVolumeFitsItsFiles(t *testing.T) {
+	for _, c := range []struct {
+		own, others int
+		keep        uint64
+		says, omits string
+	}{
+		{3, 0, 5, "set --keep below 3", "other clusters"},
+		{1, 0, 1, "one backup more than --keep", "below"},
+		{1, 0, 5, "Enlarge the volume", "below"},
+		{0, 2, 5, "2 backups of other clusters", "below"},
+	} {
+		s := newSeriesFixture(t)
+		s.takeAt([]uint64{1, 2, 3}[:c.own]...)
+		for range c.others {
+			s.take(otherCluster, 1, 99)
+		}
+		_, _, err := s.addWithSpaceFor(0, c.keep)
+		if err == nil || !strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), c.omits) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 func TestVolumeThatStaysFull(t *testing.T) {
 	s := newSeriesFixture(t)
 	stays := []string{

@@ -120,7 +120,7 @@ func hintFor(err error, code int) string {
 		return "Start any members that are down, and try again. If none has an intact copy, " +
 			"delete the file and append it again from a backup."
 	case errors.As(err, &refused) && refused.Reason == dlmv1.Reason_REASON_LOCK_REVOKED:
-		return "Stop the work that the lock protects, then run 'dlm release'. The next holder is waiting for that."
+		return "Stop the work that the lock protects. The next holder waits until the lock is released."
 	case errors.Is(err, client.ErrLost):
 		return "Stop the work that the lock protects. Acquire the lock again before you continue."
 	}

@@ -157,7 +157,7 @@ func scriptWriter(ctx context.Context, g *cli.Globals, h scripthold.Hold) (*file
 		if now := h.ReplacedError(attached.Session, err); now != nil {
 			return 0, now
 		}
-		return offset, err
+		return offset, h.AdviseRelease(err)
 	}
 	return &fileWriter{h.Lock, h.Token, send, func() {}, context.Background()}, nil
 }

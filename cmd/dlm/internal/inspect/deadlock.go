@@ -9,10 +9,8 @@ import (
 
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
-	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/dlm/internal/stdio"
-	"dlm/cmd/internal/human"
 	"dlm/internal/deadlock"
 )
 
@@ -61,18 +59,21 @@ func checkDeadlock(g *cli.Globals, out output.Format, readable bool) error {
 		}
 		cycle := describeCycle(report.Cycle)
 		switch {
-		case err != nil || report.Cycle == nil:
+		case err != nil:
 			return err
+		case report.Cycle == nil:
+			g.Notef(noDeadlock)
+			return nil
 		case report.EndsIn > 0:
-			fmt.Fprintf(stdio.Stderr, "dlm: possible deadlock: %s\n%sTo break the cycle sooner, run '%s'\n",
-				report.Doubt, cycle, human.Plain(revocationFor(report.Cycle)))
+			fmt.Fprintf(stdio.Stderr, "dlm: possible deadlock: %s\n%sTo break the cycle sooner, run %s\n",
+				report.Doubt, cycle, adviseOnCycle(report.Cycle))
 			return nil
 		case report.Doubt != "":
 			fmt.Fprintf(stdio.Stderr, "dlm: cannot tell whether this is a deadlock: %s\n%s", report.Doubt, cycle)
 			return nil
 		}
-		return fmt.Errorf("deadlock:\n%sUnless another thread of a holder releases its lock, break the cycle with '%s'",
-			cycle, human.Plain(revocationFor(report.Cycle)))
+		return fmt.Errorf("deadlock:\n%sUnless another thread of a holder releases its lock, break the cycle with %s",
+			cycle, adviseOnCycle(report.Cycle))
 	})
 }
 
@@ -92,27 +93,4 @@ func readWaits(locks iter.Seq2[client.LockInfo, error]) (*deadlock.Graph, error)
 	graph := deadlock.NewGraph(contended)
 	graph.IncludeDistantDeadlines(now)
 	return graph, nil
-}
-
-func describeCycle(steps []deadlock.Step) string {
-	var cycle client.Deadlock
-	for _, step := range steps {
-		cycle = append(cycle, client.Stuck(step))
-	}
-	return human.Plain(cycle.String())
-}
-
-// revocationFor returns a command that breaks a cycle. The holder of a revoked lock can release it at
-// once, whereas a revoked session may block its locks until it expires.
-func revocationFor(cycle []deadlock.Step) string {
-	for _, s := range cycle {
-		if s.BlockerToken == 0 {
-			continue
-		}
-		if s.Lock[0] == '-' {
-			return fmt.Sprintf("dlm revoke --token %d -- %s", s.BlockerToken, cmdline.ShellQuote(s.Lock))
-		}
-		return fmt.Sprintf("dlm revoke %s --token %d", cmdline.ShellQuote(s.Lock), s.BlockerToken)
-	}
-	return fmt.Sprintf("dlm revoke --session %d", cycle[0].BlockedBy)
 }

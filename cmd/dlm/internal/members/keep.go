@@ -27,7 +27,8 @@ member that stays, and then removes the others one at a time. When it returns, y
 servers all at once.
 
 If there is no other member, the command changes nothing and succeeds. Otherwise every MEMBER must
-be a ready member, so a misspelled name removes nobody. Repeat an interrupted command to finish it.`,
+be a ready member, so a misspelled name removes nobody. Repeat an interrupted command to finish it.
+Check 'dlm members' first: the command also removes any member that has joined meanwhile.`,
 		Example: `  dlm members keep dlm-0 dlm-1 dlm-2
   dlm members keep a.example:50051 --wait 5m`,
 		Args: func(_ *cobra.Command, args []string) error {

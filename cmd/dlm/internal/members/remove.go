@@ -25,8 +25,7 @@ directory or with --rejoin.
 A removal that would lose quorum is refused and changes nothing. A member that is still reachable
 must be given by its ID, because it may have taken over the name or address of the member that you
 mean. Repeating a removal by ID is harmless.`,
-		Example: `  dlm members remove 5f0c8a1be2d94c77
-  dlm members remove b.example:50051`,
+		Example:           `  dlm members remove 5f0c8a1be2d94c77`,
 		Args:              oneMember,
 		ValidArgsFunction: completeMembers(g),
 		RunE: func(_ *cobra.Command, args []string) error {

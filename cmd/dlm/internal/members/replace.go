@@ -26,9 +26,12 @@ func newMembersReplace(g *cli.Globals) *cobra.Command {
 the same step, so the cluster never tolerates fewer failures than before. If a spare has OLD's vote, it
 hands it to NEW within 10s. Start NEW first, with --join and an empty data directory.
 
+Give OLD by its ID, from 'dlm members'. A name or an address means whichever member has it at that
+moment, so a late or repeated command could remove a server that was rebuilt meanwhile.
+
 You do not need this command if the new server has the address and the name of an unreachable member:
 it replaces that member automatically.`,
-		Example:           `  dlm members replace b.example:50051 d.example:50051`,
+		Example:           `  dlm members replace 5f0c8a1be2d94c77 d.example:50051`,
 		Args:              cmdline.Arguments(0, 2),
 		ValidArgsFunction: completeMembers(g),
 		RunE: func(_ *cobra.Command, args []string) error {

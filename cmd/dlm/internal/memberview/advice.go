@@ -82,6 +82,7 @@ const slowSync = 500 * time.Millisecond
 func Advise(all []Member) string {
 	var voters int
 	var silent, spares, behind, lowOnSpace, slow, leaving []string
+	var spareRemovals []string
 	versions := map[string][]string{}
 	at := map[string][]string{}
 	for _, v := range all {
@@ -95,6 +96,7 @@ func Advise(all []Member) string {
 			case slices.ContainsFunc(all, isReplacement):
 			case v.Role == "learner":
 				spares = append(spares, v.DisplayName())
+				spareRemovals = append(spareRemovals, removal(v))
 			default:
 				silent = append(silent, v.DisplayName())
 			}
@@ -140,8 +142,8 @@ func Advise(all []Member) string {
 	case len(leaving) > 0:
 		return fmt.Sprintf("Next: wait until %s has left.", strings.Join(leaving, " and "))
 	case len(spares) > 0:
-		return fmt.Sprintf("Next: start %s again. If it is permanently lost, run 'dlm members remove %s'.",
-			strings.Join(spares, " and "), spares[0])
+		return fmt.Sprintf("Next: start %s again. If it is permanently lost, %s run %s.",
+			strings.Join(spares, " and "), checkFirst, strings.Join(spareRemovals, ", "))
 	case len(all) > 1 && voters == 1:
 		return "Next: start one more server with --join. With two members only one votes, so there is no failover."
 	case len(versions) > 1:
@@ -150,18 +152,26 @@ func Advise(all []Member) string {
 	return ""
 }
 
+// checkFirst precedes a command that names a member by its ID. Unlike a name or an address, an ID never
+// passes to a rebuilt server. But the member itself may have returned.
+const checkFirst = "check that 'dlm members' still lists it as silent, and"
+
+func removal(v Member) string {
+	return fmt.Sprintf("'dlm members remove %s' (%s)", v.ID, v.DisplayName())
+}
+
 // howToReplace says how to replace or remove a member that will not come back.
 func howToReplace(all []Member) string {
 	spare := slices.IndexFunc(all, func(v Member) bool { return v.Role == "learner" && v.State() != "silent" })
 	dead := slices.IndexFunc(all, func(v Member) bool { return v.Role != "learner" && v.State() == "silent" })
 	if spare >= 0 && dead >= 0 {
 		return fmt.Sprintf(
-			"Otherwise %[2]s will take its vote. If it is permanently lost, run 'dlm members replace %[1]s %[2]s'.",
-			all[dead].DisplayName(), all[spare].DisplayName())
+			"Otherwise %s will take its vote. If %s is permanently lost, %s run 'dlm members replace %s %s'.",
+			all[spare].DisplayName(), all[dead].DisplayName(), checkFirst, all[dead].ID, all[spare].ID)
 	}
 	const replace = "start a new server at the same address, with --join and an empty data directory."
 	if commands := removals(all); len(commands) > 0 {
-		return "If a member is permanently lost, and not just cut off from the leader, remove it: " +
+		return "If a member is permanently lost, and not just cut off from the leader, " + checkFirst + " remove it: " +
 			strings.Join(commands, ", ") + ". Or " + replace
 	}
 	return "If it is permanently lost, " + replace
@@ -179,7 +189,7 @@ func removals(all []Member) (commands []string) {
 		case v.State() == "works":
 			ready++
 		case v.State() == "silent" && v.Role != "learner" && v.Silent >= longSilence:
-			commands = append(commands, fmt.Sprintf("'dlm members remove %s'", v.DisplayName()))
+			commands = append(commands, removal(v))
 		}
 	}
 	if ready < 3 {

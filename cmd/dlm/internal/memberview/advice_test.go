@@ -25,13 +25,13 @@ func TestAdvice(t *testing.T) {
 		"two":                       {[]Member{a, well("b:1", "learner")}, "start one more server"},
 		"one of three is dead":      {[]Member{a, b, dead}, "start c:1 again, now"},
 		"one of five is dead":       {[]Member{a, b, well("d:1", "voter"), well("e:1", "voter"), dead}, "start c:1 again. If"},
-		"one is dead, one is spare": {[]Member{a, b, dead, well("d:1", "learner")}, "dlm members replace c:1 d:1"},
+		"one is dead, one is spare": {[]Member{a, b, dead, well("d:1", "learner")}, "dlm members replace id-c:1 id-d:1"},
 		"one catches up":            {[]Member{a, b, with(c, func(v *Member) { v.Ready = false })}, "until c:1 has caught up"},
 		"one is being replaced":     {[]Member{a, b, dead, with(well("c:1", "learner"), func(v *Member) { v.Ready = false })}, "wait until c:1 has caught up"},
 		"one leaves":                {[]Member{a, b, with(c, func(v *Member) { v.Leaving = true })}, "until c:1 has left"},
 		"a disk is full, one dead":  {[]Member{a, with(b, func(v *Member) { v.DiskLevel = 2 }), dead}, "space on the disk of b:1"},
 		"a disk is slow":            {[]Member{a, b, with(c, func(v *Member) { v.SlowDisk, v.SyncSecs = true, 0.25 })}, "slow disk of c:1 (250 ms"},
-		"a spare has taken over":    {[]Member{a, b, well("d:1", "voter"), with(dead, func(v *Member) { v.Role = "learner" })}, "dlm members remove c:1"},
+		"a spare has taken over":    {[]Member{a, b, well("d:1", "voter"), with(dead, func(v *Member) { v.Role = "learner" })}, "dlm members remove id-c:1' (c:1)"},
 		"an upgrade is not over":    {[]Member{a, b, with(c, func(v *Member) { v.Version = "2" })}, "finish the upgrade"},
 		"two say the same address":  {[]Member{a, b, with(b, func(v *Member) { v.ID = "other" })}, "members id-b:1 and other both advertise"},
 		"a member nobody has heard": {[]Member{a, b, with(c, func(v *Member) { v.Version = "" })}, ""},
@@ -51,7 +51,7 @@ func TestAdvisesRemovingLongDeadVoters(t *testing.T) {
 	} {
 		var all []Member
 		for i, kind := range members {
-			v := Member{Address: strconv.Itoa(i), Role: "voter", Ready: silence[kind] == 0, Silent: silence[kind]}
+			v := Member{ID: "id" + strconv.Itoa(i), Address: strconv.Itoa(i), Role: "voter", Ready: silence[kind] == 0, Silent: silence[kind]}
 			if kind == 'l' {
 				v.Role = "learner"
 			}
@@ -59,7 +59,7 @@ func TestAdvisesRemovingLongDeadVoters(t *testing.T) {
 		}
 		advice, got := Advise(all), ""
 		for _, v := range all {
-			if strings.Contains(advice, "'dlm members remove "+v.Address+"'") {
+			if strings.Contains(advice, "'dlm members remove "+v.ID+"'") {
 				got += v.Address
 			}
 		}

@@ -181,7 +181,7 @@ func acquireInSession(
 				return err
 			}
 			return exit.Errorf(exit.NotAcquired,
-				"session %d already holds %q (token %d); use 'dlm renew' or 'dlm release'", session, name, h.Token)
+				"session %d already holds %q (token %d); there is no need to acquire it again", session, name, h.Token)
 		}
 		if l != nil { // granted in the previous iteration, or while another command was attached
 			v, err := renewAll(ctx, g, attached, l, f.HoldLimit)

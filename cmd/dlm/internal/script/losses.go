@@ -5,16 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
-	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/scripthold"
 	"dlm/cmd/dlm/internal/stdio"
-	"dlm/cmd/internal/human"
 )
 
 // A script takes the success of an acquire or a renewal to mean that it still has its other locks.
@@ -30,23 +27,13 @@ func checkRevocations(ctx context.Context, g *cli.Globals, s *client.Session) er
 		return err
 	}
 	var revocations []error
+	var holds []scripthold.Hold
 	for _, loss := range a.GetLosses() {
 		cause := &client.Error{Reason: loss.GetReason(), Detail: loss.GetWhy()}
 		revocations = append(revocations, fmt.Errorf("lock %q (token %d): %w", loss.GetLock(), loss.GetToken(), cause))
+		holds = append(holds, scripthold.Hold{Lock: loss.GetLock(), Session: s.ID(), Token: loss.GetToken()})
 	}
-	return explain.WithHint(errors.Join(revocations...), releaseAdvice(a.GetLosses()))
-}
-
-func releaseAdvice(losses []*dlmv1.Loss) string {
-	if len(losses) > 1 {
-		return "Stop the work that these locks protect, then run 'dlm release --token TOKEN NAME' for each."
-	}
-	name := cmdline.ShellQuote(losses[0].GetLock())
-	if strings.HasPrefix(losses[0].GetLock(), "-") {
-		name = "-- " + name
-	}
-	const format = "Stop the work that the lock protects, then run 'dlm release --token %d %s'."
-	return fmt.Sprintf(format, losses[0].GetToken(), human.Plain(name))
+	return explain.WithHint(errors.Join(revocations...), scripthold.ReleaseAdvice(holds...))
 }
 
 // errRevokedMeanwhile is the cause with which untilRevoked cancels its context.

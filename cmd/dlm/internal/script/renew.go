@@ -30,7 +30,7 @@ func NewRenew(g *cli.Globals) *cobra.Command {
 		Use:   "renew [NAME]",
 		Short: "Renew a script's lock and print the remaining lease",
 		Long: `Restarts the session's TTL and, with --hold-limit, the lock's hold limit. If the lock was lost,
-prints the reason and exits with 70. Stop the protected work then, and run 'dlm release'. Without NAME,
+prints the reason and exits with 70. Stop the protected work then, and release that lock. Without NAME,
 it also exits with 70 while any other lock of the session is revoked and not yet released. It still
 renews the rest.
 

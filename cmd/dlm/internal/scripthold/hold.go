@@ -16,6 +16,7 @@ import (
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/enclosing"
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/lasttoken"
 )
 
@@ -156,13 +157,16 @@ func (h *Hold) FindIn(s *client.Session) *client.Lock {
 }
 
 // LossError asks the server why the session no longer has the hold.
-func (h *Hold) LossError(ctx context.Context, g *cli.Globals, s *client.Session) error {
+func (h Hold) LossError(ctx context.Context, g *cli.Globals, s *client.Session) error {
+	ctx, cancel := g.WithTimeout(ctx)
+	defer cancel()
+	if h.Token == 0 {
+		h.Token = h.revokedToken(ctx, s)
+	}
 	if h.Token == 0 {
 		return exit.Errorf(exit.Lost, "session %d does not hold %q\n"+
 			"To find out why, pass the token that it had with --token or DLM_TOKEN", h.Session, h.Lock)
 	}
-	ctx, cancel := g.WithTimeout(ctx)
-	defer cancel()
 	_, err := s.Request(ctx, fmt.Sprintf("lock %q (token %d)", h.Lock, h.Token), renewal(h.Lock, h.Token, 0))
 	if now := h.ReplacedError(s, err); now != nil {
 		return now
@@ -171,7 +175,40 @@ func (h *Hold) LossError(ctx context.Context, g *cli.Globals, s *client.Session)
 		err = fmt.Errorf("lock %q (token %d) is held, but is missing from the list of session %d",
 			h.Lock, h.Token, h.Session)
 	}
-	return err
+	return h.AdviseRelease(err)
+}
+
+// revokedToken returns the token of the session's revoked hold of the lock, or 0.
+func (h Hold) revokedToken(ctx context.Context, s *client.Session) uint64 {
+	a, _ := s.Request(ctx, "renew", KeepAlive())
+	for _, loss := range a.GetLosses() {
+		if loss.GetLock() == h.Lock {
+			return loss.GetToken()
+		}
+	}
+	return 0
+}
+
+// AdviseRelease tells the script how to acknowledge, if err says that the hold was revoked.
+func (h Hold) AdviseRelease(err error) error {
+	refusal, ok := errors.AsType[*client.Error](err)
+	if !ok || refusal.Reason != dlmv1.Reason_REASON_LOCK_REVOKED {
+		return err
+	}
+	return explain.WithHint(err, ReleaseAdvice(h))
+}
+
+// ReleaseAdvice says how to acknowledge the revocation of holds. A bare 'dlm release' would release
+// DLM_LOCK, which may be another lock, and still in use.
+func ReleaseAdvice(revoked ...Hold) string {
+	advice := "Stop the work that the lock protects. The next holder waits until you then run:"
+	if len(revoked) > 1 {
+		advice = "Stop the work that these locks protect. Then run the command for each:"
+	}
+	for _, h := range revoked {
+		advice += "\n  " + cli.ReleaseCommand(h.Lock, h.Token, h.Session)
+	}
+	return advice
 }
 
 // ReplacedError explains a stale-token error if the session now holds the lock under another token.
