@@ -26,6 +26,7 @@ var guides = map[string]func(guide){
 	"docs/fencing.md":    guide.fencing,
 	"docs/pipelines.md":  guide.pipelines,
 	"docs/production.md": guide.production,
+	"docs/stuck.md":      guide.stuck,
 	"docs/teams.md":      guide.teams,
 }
 
@@ -81,7 +82,13 @@ func (g guide) cronCommand() string {
 	return strings.ReplaceAll(command, `\%`, "%")
 }
 
+func (g guide) stuck() {
+	needsPrograms(g.t, "jq")
+	g.all()
+}
+
 func (g guide) cron() {
+	needsPrograms(g.t, "jq")
 	g.all()
 	command := strings.NewReplacer("/opt/report.sh", "echo ran", "1m", "1h").Replace(g.cronCommand())
 	if got := g.run(command) + g.run(command); got != "ran\n" {
