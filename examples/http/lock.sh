@@ -31,6 +31,7 @@ ask /v1/sessions "{\"ttl\": $ttl}" || fail
 session="\"session\": $(field session)" sequence=$(field sequence) token=
 # Closing releases the lock or leaves the queue. If it fails, the session expires.
 trap 'ask /v1/sessions/close "{$session}" 10 || true' EXIT
+trap 'exit 143' HUP INT TERM # without this, bash would close the session while a step still runs
 
 # Requests with the same sequence keep one place in the queue. A 202 has no token: still waiting.
 while [ -z "$token" ]; do

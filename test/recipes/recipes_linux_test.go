@@ -1,0 +1,202 @@
+package recipes
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A recipe is a way to hold a lock that the manual shows.
+type recipe struct {
+	name          string
+	page, heading string
+	lock          string // each run replaces it with a name of its own
+	read          func(section) job
+
+	onSignal  reaction
+	stopsWork bool // a revocation makes it signal its work
+	phases    []phase
+	viaNginx  bool
+	caveats   []caveat
+}
+
+// A job is the scripts of a recipe. Each runs in a shell of its own.
+type job struct {
+	steps  []string // until one fails or the job is cancelled
+	always string
+}
+
+func script(text string) job { return job{steps: []string{text}} }
+
+// reaction is what a recipe does about a signal that only its shell gets.
+type reaction int
+
+const (
+	forwards reaction = iota // the shell has become the command, which ends a wait and signals the work
+	later                    // the current command goes on
+)
+
+// A caveat is a flaw that a recipe cannot avoid, with the sentence beside the recipe that says so.
+type caveat struct {
+	says   string
+	flaws  []flaw
+	faults []fault // nil for all
+	phase  phase   // "" for all
+}
+
+var (
+	always     = []phase{waiting, holding}
+	shellAlone = []fault{termToShell, githubInTime, githubKills}
+)
+
+func whenKilled(says string) caveat {
+	return caveat{says: says, flaws: []flaw{leavesLock}, faults: []fault{githubKills}}
+}
+
+var recipes = []recipe{
+	{
+		name: "command", page: "docs/cli.md", heading: "Run a command under a lock", lock: "nightly-report",
+		read:     func(s section) job { return script(s.command("./report.sh")) },
+		onSignal: later, stopsWork: true, phases: always,
+		caveats: []caveat{{
+			says:  "A signal to the calling shell alone does not reach `dlm`",
+			flaws: []flaw{startsCancelled, hidesFailure, leavesLock}, faults: shellAlone,
+		}},
+	},
+	{
+		name: "script", page: "docs/cli.md", heading: "Hold a lock in a script", lock: "nightly",
+		read:     func(s section) job { return script(s.block("dlm acquire")) },
+		onSignal: later, phases: always,
+		caveats: []caveat{
+			whenKilled("killed with SIGKILL leaves the lock until its TTL expires"),
+			{"So can a signal to its shell alone while it waits", []flaw{leavesLock}, shellAlone, waiting},
+		},
+	},
+	{
+		name: "step", page: "docs/pipelines.md", heading: "Lock one step", lock: "deploy/shop",
+		read: func(s section) job {
+			return script(strings.Replace(s.command("dlm lock"), "sleep 600 &", "./work", 1))
+		},
+		stopsWork: true, phases: always,
+		caveats: []caveat{whenKilled("A dead runner's lock expires after 30 s")},
+	},
+	{
+		name: "steps", page: "docs/pipelines.md", heading: "Hold a lock across steps", lock: "staging",
+		read: func(s section) job {
+			work := withWork(s.command("dlm renew"), "sleep 1", "dlm renew")
+			return job{steps: []string{s.command("dlm acquire"), work}, always: s.command("dlm release")}
+		},
+		phases: always,
+	},
+	{
+		name: "terraform", page: "docs/pipelines.md", heading: "Terraform and OpenTofu", lock: "tf/network",
+		read:      func(s section) job { return script(s.command("dlm lock")) },
+		stopsWork: true, phases: always,
+		caveats: []caveat{whenKilled("its lock can stay for the TTL")},
+	},
+	{
+		name: "github", page: "docs/workloads.md", heading: "GitHub Actions", lock: "deploy/shop",
+		read: func(s section) job {
+			var workflow struct {
+				Jobs map[string]struct{ Steps []struct{ Run string } }
+			}
+			s.yaml("runs-on", &workflow)
+			steps := workflow.Jobs["deploy"].Steps
+			return script(steps[len(steps)-1].Run)
+		},
+		stopsWork: true, phases: []phase{signingIn, waiting, holding},
+		caveats: []caveat{whenKilled("its lock can stay for the TTL")},
+	},
+	{
+		name: "gitlab", page: "docs/workloads.md", heading: "GitLab", lock: "deploy/shop",
+		read: func(s section) job {
+			var jobs map[string]struct {
+				Script []string
+				After  []string `yaml:"after_script"`
+			}
+			s.yaml("id_tokens", &jobs)
+			deploy := jobs["deploy"]
+			return job{steps: []string{strings.Join(deploy.Script, "\n")}, always: strings.Join(deploy.After, "\n")}
+		},
+		stopsWork: true, phases: always,
+		caveats: []caveat{whenKilled("the lock can stay for its TTL")},
+	},
+	{
+		name: "cron", page: "docs/cron.md", lock: "nightly",
+		read: func(s section) job {
+			command := strings.SplitN(s.command("dlm lock"), " ", 6)[5]
+			return script(strings.Replace(command, "/opt/", "./", 1))
+		},
+		onSignal: later, stopsWork: true, phases: []phase{holding}, // it never waits
+		caveats: []caveat{
+			{"Keeps the lock for a minute after the start", []flaw{leavesLock}, nil, holding},
+			{"To cancel a run, signal `dlm` or its process group", []flaw{hidesFailure}, shellAlone, holding},
+		},
+	},
+	{
+		name: "curl", page: "docs/http.md", heading: "Repeat a request", lock: "reports",
+		read: curlRecipe, onSignal: later, phases: always, caveats: []caveat{curlKilled},
+	},
+	{
+		name: "curl-nginx", page: "docs/http.md", heading: "Repeat a request", lock: "reports",
+		read: curlRecipe, onSignal: later, phases: always, caveats: []caveat{curlKilled}, viaNginx: true,
+	},
+	{
+		name: "lock.sh", page: "docs/http.md", heading: "Repeat a request", lock: "reports",
+		read: func(s section) job {
+			return script(strings.Replace(readFile(s.t, "examples/http/lock.sh"), "sleep 0.5", "./work || exit", 1))
+		},
+		onSignal: later, phases: always, caveats: []caveat{curlKilled},
+	},
+}
+
+var curlKilled = whenKilled("killed with SIGKILL can keep its lock, or still be granted it")
+
+func curlRecipe(s section) job {
+	return script(withWork(s.block("sequence"), "echo working", "/acquire"))
+}
+
+// load returns the recipe's job, and drops the caveats that the manual does not state.
+func (r *recipe) load(t *testing.T) job {
+	s := readSection(t, r.page, r.heading)
+	r.caveats = slices.DeleteFunc(slices.Clone(r.caveats), func(c caveat) bool {
+		if !s.says(c.says) {
+			t.Errorf("%s, beside the recipe %s, does not say: %s", r.page, r.name, c.says)
+		}
+		return !s.says(c.says)
+	})
+	return r.read(s)
+}
+
+func (r recipe) excuses(f flaw, cause fault, during phase) bool {
+	return slices.ContainsFunc(r.caveats, func(c caveat) bool {
+		coversFault := c.faults == nil || slices.Contains(c.faults, cause)
+		coversPhase := c.phase == "" || c.phase == during
+		return coversFault && coversPhase && slices.Contains(c.flaws, f)
+	})
+}
+
+// edited returns the job with a function applied to each script.
+func (j job) edited(edit func(string) string) job {
+	edited := job{always: edit(j.always)}
+	for _, step := range j.steps {
+		edited.steps = append(edited.steps, edit(step))
+	}
+	return edited
+}
+
+// renamed replaces a lock's name, and that of a file which is named after it.
+func (j job) renamed(old, name string) job {
+	word := regexp.MustCompile(`\b` + regexp.QuoteMeta(old) + `\b`)
+	return j.edited(func(script string) string {
+		return strings.ReplaceAll(word.ReplaceAllString(script, name), "reports.log", name+".log")
+	})
+}
+
+func (j job) shells() []string {
+	if strings.HasPrefix(j.steps[0], "#!/usr/bin/env bash") {
+		return []string{"bash"}
+	}
+	return []string{"bash", "dash"}
+}
