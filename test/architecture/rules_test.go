@@ -465,6 +465,7 @@ var rules = []rule{
 	{pkg: "dlm/test/kube", why: "it has only tests, which know the chart as helm renders it"},
 	{pkg: "dlm/test/kube/holder", why: "it is an application", ours: []string{"dlm/client"}},
 	{pkg: "dlm/test/monitoring", why: "it has only tests, which know the server as a process"},
+	{pkg: "dlm/test/recipes", why: "it has only tests, which run the manual's recipes as processes"},
 	{pkg: "dlm/test/workloads", why: "it has only tests, which know the servers and clients as processes"},
 	{pkg: "dlm/test/workloads/holder", why: "it is an application", ours: []string{"dlm/client"}},
 	{

@@ -42,6 +42,15 @@ func TestRecipes(t *testing.T) {
 	}
 }
 
+// The quick suite only checks that the manual still has each recipe, with its lock and its caveats.
+func TestManualHasTheRecipes(t *testing.T) {
+	for _, r := range recipes {
+		if j := r.load(t); !strings.Contains(j.steps[0], r.lock) {
+			t.Errorf("%s does not take the lock %s:\n%s", r.name, r.lock, j.steps[0])
+		}
+	}
+}
+
 func trialsOf(t *testing.T, f fault) (all []*trial) {
 	for _, r := range recipes {
 		j := r.load(t)

@@ -63,7 +63,7 @@ func NewRevoke(g *cli.Globals) *cobra.Command {
 		Use:   "revoke NAME | revoke --session ID",
 		Short: "Revoke a lock or a session",
 		Long:  revokeLong + exit.Help,
-		Example: `  dlm revoke nightly --token 3652135817330689 --why "the report is wrong, call Ann"
+		Example: `  dlm revoke deploy --token 3652135817330689 --why "wrong version, call Ann"
   dlm revoke --session 3933610794022698 --why "host is being replaced"
   dlm revoke deploy --token 3652135817330689 --now --why "host is dead"`,
 		Args:              f.check,
