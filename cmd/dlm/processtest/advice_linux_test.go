@@ -65,10 +65,13 @@ func TestAdviceEndsADeadlockOfScripts(t *testing.T) {
 				until test "$(dlm locks | grep -c waiting)" = `+waiters+`; do sleep 0.05; done
 				dlm locks --deadlock 2>said; cat said
 				eval "$(grep -o "dlm revoke [ab] --token [0-9]*" said)"
-				if test `+waiters+` = 2; then kill "$(sed -n 's|^Then also stop .*/||p' said)"; fi
+				for pid in $(sed -n 's|^Then also stop .*/||p' said); do kill $pid; done
 				wait; test -e done`)
 			if code != 0 || !strings.Contains(out, `waits for "a", held by dlm acquire `) {
 				t.Errorf("exit code %d:\n%s", code, out)
+			}
+			if strings.Contains(out, "also stop") != strings.HasPrefix(wait, "dlm lock") {
+				t.Errorf("the advice must name a process to stop only if the revocation is not enough:\n%s", out)
 			}
 			if strings.Contains(out, "placeholder") || strings.Contains(out, "under session") {
 				t.Errorf("the report shows how dlm keeps track of scripts:\n%s", out)

@@ -55,9 +55,18 @@ func adviseOnCycle(cycle []deadlock.Step) string {
 	if wait.BlockerToken != 0 {
 		command = cli.RevokeCommand(wait.Lock, wait.BlockerToken)
 	}
-	return fmt.Sprintf("'%s'\n"+
-		"If time has passed, first check that 'dlm locks --deadlock' still reports this cycle.\n"+
-		"A script that waits in 'dlm lock', or a library's caller, can go on waiting after a revocation.\n"+
-		"Then also stop the process that waits for %q: %s",
-		command, holderWait.Lock, processName(holderWait.Session, holderWait.Label))
+	advice := "'" + command + "'\nIf time has passed, first check that 'dlm locks --deadlock' still reports this cycle."
+	if isInScriptSession(holderWait, wait.BlockedBy) {
+		return advice
+	}
+	return advice + fmt.Sprintf(
+		"\nA script that waits in 'dlm lock', or a library's caller, can go on waiting after a revocation.\n"+
+			"Then also stop the process that waits for %q: %s",
+		holderWait.Lock, processName(holderWait.Session, holderWait.Label))
+}
+
+// isInScriptSession reports whether a wait is that of 'dlm acquire --session', which a revocation ends.
+func isInScriptSession(wait deadlock.Step, session uint64) bool {
+	p, _ := label.Parse(wait.Label)
+	return p.Command && (wait.Session == session || strings.HasSuffix(p.Program, label.Placeholder))
 }
