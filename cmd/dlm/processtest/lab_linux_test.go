@@ -37,12 +37,14 @@ func runLabCases(t *testing.T, cases map[string]labCase) {
 
 func TestOperatorsSelect(t *testing.T) {
 	runLabCases(t, map[string]labCase{
-		"a listing": {`
+		"a listing": {
+			`
 			dlm pools disable phones moto ipad >/dev/null
 			dlm pools phones --select host=rack3 --select os!=android >out
 			dlm pools phones --select host=rack3,os!=android -o json >>out
 			exits 1 grep -E 'pixel|moto' out; tr -s ' ' <out`,
-			[]string{"phones available 4 2", "\n2 iphone", "\n3 ipad", "phones ipad", `"name": "ipad"`}},
+			[]string{"phones available 4 2", "\n2 iphone", "\n3 ipad", "phones ipad", `"name": "ipad"`},
+		},
 		"a broken phone stays out after a drain": {`
 			dlm pools disable phones moto --why 'swollen battery'
 			for twice in 1 2; do dlm pools disable phones --select host=rack3 --why 'new hub' --wait; done
@@ -55,21 +57,26 @@ func TestOperatorsSelect(t *testing.T) {
 			"disabled no slots (1 in service", "drained slots moto,iphone,ipad", "enabled slots iphone,ipad (3 in service",
 			"enabled no slots (3 in service", "enabled slot moto",
 		}},
-		"nothing to do leaves slot 0 alone": {`
+		"nothing to do leaves slot 0 alone": {
+			`
 			for twice in 1 2; do dlm pools disable phones --select os=ios -o json | tr -d ' \n'; done; disabled iphone
 			dlm pools disable phones pixel; dlm pools enable phones --select os=ipados; disabled pixel iphone`,
-			[]string{`"changed":["iphone"],"skipped":[]`, `"changed":[],"skipped":[{"slot":2,"name":"iphone"`}},
-		"the wait covers skipped slots": {`
+			[]string{`"changed":["iphone"],"skipped":[]`, `"changed":[],"skipped":[{"slot":2,"name":"iphone"`},
+		},
+		"the wait covers skipped slots": {
+			`
 			hold a --select name=moto; dlm pools disable phones moto
 			exits 71 answered dlm pools disable phones --wait 0 --select host=rack3
 			dlm pools disable --wait 5m phones --select host=rack3 & free a; wait $!`,
-			[]string{"holds slot moto", "drained slots moto,iphone,ipad"}},
+			[]string{"holds slot moto", "drained slots moto,iphone,ipad"},
+		},
 		"all names are printed": {`
 			seq -f '  - {name: tab-%g, os: tab}' 200 >>file; dlm pools apply file >/dev/null
 			names=$(seq -s, -f tab-%g 200)
 			dlm pools disable phones --select os=tab | grep -F "disabled slots $names ("
 			dlm pools enable phones --select os=tab | grep -F "enabled slots $names ("`, []string{"204 in service"}},
-		"mistakes": {`
+		"mistakes": {
+			`
 			dlm pools set plain --size 2
 			for verb in '' disable enable; do
 				exits 73 dlm pools $verb phones --select os=beos
@@ -81,7 +88,8 @@ func TestOperatorsSelect(t *testing.T) {
 			exits 2 dlm pools enable phones pixel --why x
 			exits 2 dlm pools phones --select os=ios --inventory
 			exits 2 dlm pools phones --select os=android,version>=13; disabled`,
-			[]string{`no slot of the pool "phones" matches "os=beos"`, "needs named slots", "the selector is empty", "redirection"}},
+			[]string{`no slot of the pool "phones" matches "os=beos"`, "needs named slots", "the selector is empty", "redirection"},
+		},
 	})
 }
 
@@ -142,21 +150,25 @@ func TestSeparateHold(t *testing.T) {
 				dlm locks phones | grep -c held' | xargs
 			dirt moto ipad
 			ios --separate -- echo without an enclosing hold`, []string{"iphone 2 unset unset 4 1", "without an"}},
-		"three levels": {`
+		"three levels": {
+			`
 			third() { pixel -- dlm lock phones --select os=ios --separate -- dlm lock phones "$@"; }
 			third --select os=ipados --separate -- dlm locks phones | grep -c held
 			third --pool -- printenv DLM_SLOT_NAME
 			exits 2 third --select os=android --separate -- true
 			exits 2 third --select host=rack3 --separate -- true
 			exits 2 pixel -- dlm lock other -- dlm lock phones --select nfc=yes --separate -- true`,
-			[]string{"3\n", "\niphone\n", `has slot pixel, and "os=android" matches`, `has slot iphone, and "host=rack3" matches`}},
-		"it never waits for its own job": {`
+			[]string{"3\n", "\niphone\n", `has slot pixel, and "os=android" matches`, `has slot iphone, and "host=rack3" matches`},
+		},
+		"it never waits for its own job": {
+			`
 			exits 2 dlm lock phones -- dlm lock phones --select os=ios --separate -- true
 			exits 2 dlm lock phones --select os=android --weight 2 -- dlm lock phones --select name=pixel -- \
 				dlm lock phones --select host=rack3 --separate -- true
 			exits 2 pixel -- dlm lock phones --pool --separate -- true
 			hold a --select os=ios; . ./a; exits 2 ios --separate -- true`,
-			[]string{"has no named slots", "has slot moto", "requires a --select", "has slot iphone"}},
+			[]string{"has no named slots", "has slot moto", "requires a --select", "has slot iphone"},
+		},
 		"refusals name the flag": {`
 			refused() { exits "$@" 2>out; grep -e --separate out; }
 			refused 2 pixel -- dlm lock phones --select os=ios -- true
@@ -166,6 +178,14 @@ func TestSeparateHold(t *testing.T) {
 		"it disables only its own slot": {`
 			exits 99 pixel -- dlm lock phones --select os=ios --separate --disable-on-exit 99 -- sh -c 'exit 99'; disabled iphone
 			exits 71 pixel -- dlm lock phones --select os=ios --separate --try -- true`, []string{`disabled slot iphone`}},
+		"a deadlock with a waiter for the whole pool": {`
+			pixel -- sh -c 'touch held; until test -e go; do sleep 0.05; done
+				dlm lock phones --select os=ios --separate -- echo both' 2>log & job=$!
+			until test -e held; do sleep 0.05; done
+			dlm lock phones -q --label whole -- true & queued 1; touch go
+			until test -s log; do sleep 0.05; done; cat log; exits 1 grep 'dlm release' log
+			dlm locks --deadlock
+			kill $!; wait $job`, []string{"may be a deadlock", "behind whole", "which is blocked by", "both"}},
 		"a loss or a signal": {`
 			both() { pixel -- bash -c 'export OUTER=$DLM_TOKEN PID=$PPID; exec dlm lock phones --select os=ios --separate -- "$@"' - \
 				sh -c "trap 'exit 0' TERM; $1; while :; do sleep 0.05; done"; }

@@ -13,6 +13,7 @@ import (
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cmdline"
+	"dlm/cmd/dlm/internal/enclosing"
 	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/stdio"
@@ -73,9 +74,7 @@ func (p *progress) run(ctx context.Context) {
 		}
 		waited, cause := time.Since(began), s.describe(withoutSpans)
 		if own := s.holdOf(p.script); first && own != nil {
-			fmt.Fprintf(p.out, "dlm: this script already holds lock %q (session in DLM_SESSION); "+
-				"waiting for its lease to expire. If the script no longer works under it, run '%s'\n",
-				s.name, cli.ReleaseCommand(s.name, own.GetToken(), p.script))
+			p.warnOfOwnHold(s, own)
 			logged = cause
 		}
 		switch {
@@ -91,6 +90,18 @@ func (p *progress) run(ctx context.Context) {
 			logged, pause, interval = cause, interval, 2*interval
 		}
 	}
+}
+
+// warnOfOwnHold says that the wait depends on a hold of the calling script or job.
+func (p *progress) warnOfOwnHold(s waitStatus, own *dlmv1.Holder) {
+	if enclosing.OwnsSession(p.script) { // the job cannot release that hold
+		fmt.Fprintf(p.out, "dlm: warning: this may be a deadlock, because the enclosing 'dlm lock' is in the way too: "+
+			"waiting for %s\n", s.describe(human.Span))
+		return
+	}
+	fmt.Fprintf(p.out, "dlm: this script already holds lock %q (session in DLM_SESSION); "+
+		"waiting for its lease to expire. If the script no longer works under it, run '%s'\n",
+		s.name, cli.ReleaseCommand(s.name, own.GetToken(), p.script))
 }
 
 func (p *progress) firstPause() time.Duration {

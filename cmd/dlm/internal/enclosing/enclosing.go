@@ -159,12 +159,17 @@ func HoldsAny(names []string) bool {
 // EnvSlots lists the slots of the hold in DLM_LOCK. It is not set if that hold has none.
 const EnvSlots = "DLM_SLOTS"
 
+// OwnsSession reports whether a session belongs to an enclosing `dlm lock`.
+func OwnsSession(session uint64) bool {
+	own, _ := cmdline.NumberFromEnv("DLM_SESSION")
+	isOwn := func(a Hold) bool { return a.Session == session }
+	return session != 0 && (session == own && os.Getenv(EnvControl) != "" || slices.ContainsFunc(Holds(), isOwn))
+}
+
 // RefuseSession returns an error for the session of an enclosing `dlm lock`. Attaching to it
 // would fence that dlm.
 func RefuseSession(session uint64) error {
-	own, _ := cmdline.NumberFromEnv("DLM_SESSION")
-	isOwn := func(a Hold) bool { return a.Session == session }
-	if session != 0 && (session == own && os.Getenv(EnvControl) != "" || slices.ContainsFunc(Holds(), isOwn)) {
+	if OwnsSession(session) {
 		return exit.Usagef(
 			"session %d belongs to the enclosing 'dlm lock'; attaching to it would terminate the command",
 			session)
