@@ -49,7 +49,7 @@ dlm renews the lease while COMMAND runs.
 COMMAND runs in its own process group. dlm forwards signals to that group and gives it the terminal.
 The environment contains DLM_LOCK (the name), DLM_TOKEN (the fencing token), DLM_SESSION and
 DLM_SERVER. Inside COMMAND, 'dlm append', 'dlm rm' and 'dlm renew' use the lock that is already held.
-A nested 'dlm lock NAME' reuses the outer lock.
+A nested 'dlm lock NAME' reuses the outer lock, unless it has --separate.
 If COMMAND starts several nested 'dlm lock NAME' commands at once, they run one at a time; with
 --permits or --pool, they share the permits and slots that the outer command took.
 

@@ -22,7 +22,8 @@ const zipMagic = "PK\x03\x04" // workbooks are ZIP files
 
 // refuseTable returns an error for a spreadsheet, or for its export.
 func refuseTable(path string, data []byte) error {
-	const format = `%s looks like %s, but an inventory is YAML or JSON: "pool: NAME", "slots:", and a line like %q for each row`
+	const format = `%s looks like %s, but an inventory is YAML or JSON: ` +
+		`"pool: NAME", "slots:", and a line like %q for each row`
 	if bytes.HasPrefix(data, []byte(zipMagic)) {
 		return fmt.Errorf(format, path, "a spreadsheet or an archive", exampleSlot)
 	}

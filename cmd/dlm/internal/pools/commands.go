@@ -141,7 +141,8 @@ Named slots return dirty.`,
 		},
 	}
 	addSelect(g, cmd, &ch.selector, "enable the named slots that meet all terms, as in host=rack3")
-	cmd.Flags().StringVar(&why, "why", "", "with --select, enable only the slots that were disabled with exactly this `text`")
+	cmd.Flags().StringVar(&why, "why", "",
+		"with --select, enable only the slots that were disabled with exactly this `text`")
 	ch.out.Add(cmd)
 	return cmd
 }

@@ -55,7 +55,8 @@ while they wait, and a table names their selectors and the disabled slots.`,
 			case selector != "" && len(args) == 0:
 				return exit.Usagef("--select needs a pool's name")
 			case selector != "" && asFile:
-				return exit.Usagef("--inventory cannot be combined with --select: applied with --prune, the file would remove the other slots")
+				return exit.Usagef("--inventory cannot be combined with --select: " +
+					"applied with --prune, the file would remove the other slots")
 			case len(args) == 0:
 				return list(g, out, prefix)
 			case prefix != "":

@@ -33,7 +33,8 @@ func matchesIn(p client.PoolInfo, selector string) ([]client.Slot, error) {
 	matches := lockview.Selected(client.NamedSlots(p.GetInventory()), selector)
 	if len(matches) == 0 {
 		return nil, exit.Errorf(exit.Absent, "no slot of the pool %q matches %q\n"+
-			"Run 'dlm pools %s' to see the slots and their attributes.", p.GetPool(), selector, cmdline.ShellQuote(p.GetPool()))
+			"Run 'dlm pools %s' to see the slots and their attributes.",
+			p.GetPool(), selector, cmdline.ShellQuote(p.GetPool()))
 	}
 	return matches, nil
 }

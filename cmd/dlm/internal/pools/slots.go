@@ -20,18 +20,15 @@ import (
 
 // selectSlots reads the arguments NAME and SLOT. With --select, it reads only NAME.
 func (ch *change) selectSlots(cmd *cobra.Command, args []string) error {
-	least := 2
+	least, most := 2, 1+dlmv1.MaxPoolSlots
 	if ch.selector != "" {
-		least = 1
+		least, most = 1, 1
 	}
-	args, err := ch.wait.arguments(cmd, args, least, 1+dlmv1.MaxPoolSlots)
+	args, err := ch.wait.arguments(cmd, args, least, most)
 	if err != nil {
 		return err
 	}
 	ch.pool, ch.words = args[0], args[1:]
-	if ch.selector != "" && len(ch.words) > 0 {
-		return exit.Usagef("--select cannot be combined with a slot, such as %q; commas separate its terms", ch.words[0])
-	}
 	for _, word := range ch.words {
 		if strings.Contains(word, ",") {
 			return exit.Usagef("invalid slot %q: separate several slots by spaces", word)
