@@ -185,7 +185,7 @@ func TestSeparateHold(t *testing.T) {
 			dlm lock phones -q --label whole -- true & queued 1; touch go
 			until test -s log; do sleep 0.05; done; cat log; exits 1 grep 'dlm release' log
 			dlm locks --deadlock
-			kill $!; wait $job`, []string{"may be a deadlock", "behind whole", "which is blocked by", "both"}},
+			kill $!; wait $job`, []string{"may be a deadlock", ": behind whole", "queued behind whole", "both"}},
 		"a loss or a signal": {`
 			both() { pixel -- bash -c 'export OUTER=$DLM_TOKEN PID=$PPID; exec dlm lock phones --select os=ios --separate -- "$@"' - \
 				sh -c "trap 'exit 0' TERM; $1; while :; do sleep 0.05; done"; }
