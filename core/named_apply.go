@@ -135,8 +135,8 @@ func (c *Core) checkEditedHolds(e *inventoryEdit) rejection {
 		return rejection{}
 	case e.isFirst():
 		return c.checkFirstNames(e)
-	case c.version >= Version10 && c.locks.anyHold(e.lock).mode == dlmv1.Mode_MODE_EXCLUSIVE:
-		return checkExclusiveEdit(e)
+	case c.locks.anyHold(e.lock).mode == dlmv1.Mode_MODE_EXCLUSIVE:
+		return c.checkExclusiveEdit(e)
 	}
 	held := c.occupied(e.lock).And(e.diff.Changed.Or(e.diff.Removed))
 	if held.Empty() {
@@ -147,12 +147,17 @@ func (c *Core) checkEditedHolds(e *inventoryEdit) rejection {
 }
 
 // checkExclusiveEdit is checkEditedHolds for an exclusive hold, whose holder may be using any slot.
-func checkExclusiveEdit(e *inventoryEdit) rejection {
-	if e.diff.Removed.Empty() {
-		return rejection{}
+func (c *Core) checkExclusiveEdit(e *inventoryEdit) rejection {
+	if !e.diff.Removed.Empty() {
+		const format = "cannot remove %s while an exclusive hold has the whole pool"
+		return rejectionf(dlmv1.Reason_REASON_IN_USE, format, e.pool.slotsText(e.diff.Removed))
 	}
-	const format = "cannot remove %s while an exclusive hold has the whole pool; only attributes can change under it"
-	return rejectionf(dlmv1.Reason_REASON_IN_USE, format, e.pool.slotsText(e.diff.Removed))
+	if c.version < Version10 && !e.diff.Changed.Empty() {
+		const format = "cannot change %s under an exclusive hold until all servers run 0.11 or later, " +
+			"without --compatible-with for an earlier release"
+		return rejectionf(dlmv1.Reason_REASON_IN_USE, format, e.pool.slotsText(e.diff.Changed))
+	}
+	return rejection{}
 }
 
 // checkFirstNames is checkEditedHolds for holders that know their slots only by number.
