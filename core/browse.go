@@ -206,9 +206,10 @@ func (b *browser) addStuck(names container.NameSet, n int) {
 	}
 }
 
-// addPools counts the pools, and lists at most n full ones and n blocked ones.
+// addPools counts the pools, and lists at most n full ones, n blocked ones and n with disabled slots.
 func (b *browser) addPools(names container.NameSet, n int) {
 	a, bytes := b.answer, 0
+	var withDisabled []*dlmv1.PoolInfo
 	addTo := func(list *[]*dlmv1.PoolInfo, info *dlmv1.PoolInfo) {
 		if len(*list) < n && bytes <= pageBytes {
 			*list = append(*list, info)
@@ -231,5 +232,12 @@ func (b *browser) addPools(names container.NameSet, n int) {
 			a.Browse.FullPools++
 			addTo(&a.Pools, info)
 		}
+		a.Browse.DisabledSlots += uint64(len(info.Disabled))
+		if len(info.Disabled) > 0 && len(withDisabled) < n {
+			withDisabled = append(withDisabled, info)
+		}
+	}
+	for _, info := range withDisabled { // last, so that they take no room from a blocked pool
+		addTo(&a.Browse.WithDisabled, info)
 	}
 }

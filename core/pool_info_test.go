@@ -36,3 +36,26 @@ func TestBlockedPoolsAreReported(t *testing.T) {
 		t.Errorf("only %d blocked pools were drawn", seen)
 	}
 }
+
+func TestDisabledSlotsAreCounted(t *testing.T) {
+	seen := uint64(0)
+	for seed := range uint64(100) {
+		w := drawWaitWorld(t, seed)
+		slots, want := uint64(0), []string{}
+		for _, p := range w.c.Pools() {
+			slots += uint64(len(p.Disabled))
+			if len(p.Disabled) > 0 && len(want) == 0 {
+				want = append(want, p.Pool)
+			}
+		}
+		b := w.ranking("root", &dlmv1.Browse_Ranking{Limit: 1})
+		isNamed := func(p *dlmv1.PoolInfo, name string) bool { return p.Pool == name }
+		if b.DisabledSlots != slots || !slices.EqualFunc(b.WithDisabled, want, isNamed) {
+			t.Fatalf("seed %d: %d slots are disabled, first in %v; want %d, in %v", seed, b.DisabledSlots, b.WithDisabled, slots, want)
+		}
+		seen += slots
+	}
+	if seen < 10 {
+		t.Errorf("only %d disabled slots were drawn", seen)
+	}
+}

@@ -45,6 +45,7 @@ type overviewOut struct {
 	Stuck     []stuckHold    `json:"stuck" doc:"Holds that made a try fail in the last 25 hours, when they were over an hour old. Newest first."`
 	FullPools []*poolInfo    `json:"full_pools" doc:"Pools without a free slot, in order of name."`
 	Blocked   []*poolInfo    `json:"blocked_pools" doc:"Named pools with shortages, and other pools with a free slot whose next waiter needs more slots than are in service, in order of name."`
+	Disabled  []*poolInfo    `json:"pools_with_disabled" doc:"Pools that have disabled slots, in order of name."`
 	Losses    []agedLoss     `json:"losses" doc:"The latest losses, newest first."`
 	partialOut
 
@@ -75,6 +76,7 @@ type readableCounts struct {
 	FullPools uint64 `json:"full_pools" doc:"Pools without a free slot."`
 	Blocked   uint64 `json:"blocked_pools" doc:"Blocked pools."`
 	Stuck     uint64 `json:"stuck" doc:"Stuck holds."`
+	Disabled  uint64 `json:"disabled_slots" doc:"Disabled slots of those pools, including the ones that still have a holder."`
 }
 
 func (h *Handler) overview(c *call, in *overviewIn) (*overviewOut, error) {
@@ -114,9 +116,11 @@ func overviewOf(a *dlmv1.ReadAnswer) *overviewOut {
 		Counts: readableCounts{
 			Locks: b.GetLocks(), Contended: b.GetContendedLocks(), Waiters: b.GetWaiters(),
 			Pools: b.GetPools(), FullPools: b.GetFullPools(), Blocked: b.GetBlockedPools(), Stuck: b.GetStuckHolds(),
+			Disabled: b.GetDisabledSlots(),
 		},
 		Contended: []lockInfo{}, FullPools: poolPage(a.GetPools()), Losses: []agedLoss{},
 		Queues: []lockInfo{}, Stuck: []stuckHold{}, Blocked: poolPage(b.GetBlocked()),
+		Disabled:   poolPage(b.GetWithDisabled()),
 		partialOut: partialOut{b.GetPartial()},
 	}
 	for _, l := range a.GetLocks() {

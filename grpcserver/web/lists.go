@@ -47,6 +47,7 @@ type party struct {
 	ValueBase64 string   `json:"value_base64,omitempty" doc:"Holder's value, base64-encoded, if it is not valid UTF-8."`
 	AgeSecs     float64  `json:"age_seconds" doc:"Time since the grant, or since the wait began."`
 	LeftSecs    float64  `json:"lease_seconds,omitempty" doc:"Time until the hold expires unless it is renewed. Holders only."`
+	LimitSecs   float64  `json:"limit_seconds,omitempty" doc:"Time until the hold limit ends the hold, even if its session is renewed. Only for holders with one."`
 	TimeoutSecs float64  `json:"timeout_seconds,omitempty" doc:"Time until the wait times out. Only for waiters with a timeout."`
 	Revoked     bool     `json:"revoked,omitempty" doc:"True if the hold was revoked. The lock stays blocked until the holder acknowledges that or its lease expires."`
 	Kept        bool     `json:"kept,omitempty" doc:"True if the hold has ended, and the lock is only kept for its minimum hold time."`
@@ -90,6 +91,9 @@ func holderOf(x *dlmv1.Holder, stamp uint64) party {
 	}
 	p.Named = namedSlotsOf(x.GetSlots())
 	p.Kept, p.Expired = x.GetKept(), x.GetExpired()
+	if !p.Kept {
+		p.LimitSecs = secs(stamp, x.GetHoldDeadline())
+	}
 	if x.ExitStatus != nil {
 		p.ExitStatus = new(int64(x.GetExitStatus()))
 	}

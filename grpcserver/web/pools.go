@@ -1,6 +1,8 @@
 package web
 
 import (
+	"slices"
+
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/internal/holdend"
 )
@@ -92,13 +94,13 @@ const pageSlots = 16_000
 
 type poolsIn struct {
 	pageIn
-	Find string `json:"find" doc:"Return only pools with this text in their name or in a slot's name."`
+	Find string `json:"find" doc:"Return only pools with this text in their name, or with a slot that matches it as a selector, or that has each of its words in its name or attributes."`
 }
 
 func (h *Handler) pools(c *call, in *poolsIn) (*poolsOut, error) {
 	list := &dlmv1.ListPools{Prefix: in.Prefix, After: in.After}
 	var found []*dlmv1.PoolInfo
-	unread := false
+	unread, search := false, newSlotSearch(in.Find)
 	err := scan(uint64(in.Limit), in.Find != "", func(limit uint64) (n int, more bool, err error) {
 		list.Limit = limit
 		a, err := h.listPools(c, list)
@@ -108,7 +110,7 @@ func (h *Handler) pools(c *call, in *poolsIn) (*poolsOut, error) {
 				return 0, false, nil
 			}
 			list.After = p.GetPool()
-			if contains(p.GetPool(), in.Find) || namesContain(p.GetInventory(), in.Find) {
+			if contains(p.GetPool(), in.Find) || slices.ContainsFunc(p.GetInventory(), search.finds) {
 				found = append(found, p)
 			}
 		}

@@ -4910,7 +4910,11 @@ type BrowseAnswer struct {
 	// The number of blocked pools; see PoolInfo.missing_slots and shortages. None of them counts as full.
 	BlockedPools uint64 `protobuf:"varint,14,opt,name=blocked_pools,json=blockedPools,proto3" json:"blocked_pools,omitempty"`
 	// Those pools, in order of name.
-	Blocked       []*PoolInfo `protobuf:"bytes,15,rep,name=blocked,proto3" json:"blocked,omitempty"`
+	Blocked []*PoolInfo `protobuf:"bytes,15,rep,name=blocked,proto3" json:"blocked,omitempty"`
+	// The number of disabled slots in all pools, including those that still have a holder.
+	DisabledSlots uint64 `protobuf:"varint,16,opt,name=disabled_slots,json=disabledSlots,proto3" json:"disabled_slots,omitempty"`
+	// The pools that have such slots, in order of name.
+	WithDisabled  []*PoolInfo `protobuf:"bytes,17,rep,name=with_disabled,json=withDisabled,proto3" json:"with_disabled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5046,6 +5050,20 @@ func (x *BrowseAnswer) GetBlockedPools() uint64 {
 func (x *BrowseAnswer) GetBlocked() []*PoolInfo {
 	if x != nil {
 		return x.Blocked
+	}
+	return nil
+}
+
+func (x *BrowseAnswer) GetDisabledSlots() uint64 {
+	if x != nil {
+		return x.DisabledSlots
+	}
+	return 0
+}
+
+func (x *BrowseAnswer) GetWithDisabled() []*PoolInfo {
+	if x != nil {
+		return x.WithDisabled
 	}
 	return nil
 }
@@ -8524,7 +8542,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x16\n" +
 	"\x06queues\x18\x03 \x01(\x04R\x06queuesB\x06\n" +
-	"\x04view\"\xaa\x04\n" +
+	"\x04view\"\x88\x05\n" +
 	"\fBrowseAnswer\x12\x18\n" +
 	"\apartial\x18\x01 \x01(\bR\apartial\x12\x14\n" +
 	"\x05locks\x18\x02 \x01(\x04R\x05locks\x12'\n" +
@@ -8544,7 +8562,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"stuckHolds\x12)\n" +
 	"\x05stuck\x18\r \x03(\v2\x13.dlm.v1.SessionLockR\x05stuck\x12#\n" +
 	"\rblocked_pools\x18\x0e \x01(\x04R\fblockedPools\x12*\n" +
-	"\ablocked\x18\x0f \x03(\v2\x10.dlm.v1.PoolInfoR\ablocked\"\xda\x01\n" +
+	"\ablocked\x18\x0f \x03(\v2\x10.dlm.v1.PoolInfoR\ablocked\x12%\n" +
+	"\x0edisabled_slots\x18\x10 \x01(\x04R\rdisabledSlots\x125\n" +
+	"\rwith_disabled\x18\x11 \x03(\v2\x10.dlm.v1.PoolInfoR\fwithDisabled\"\xda\x01\n" +
 	"\vSessionLock\x12$\n" +
 	"\x04lock\x18\x01 \x01(\v2\x10.dlm.v1.LockInfoR\x04lock\x12&\n" +
 	"\x06holder\x18\x02 \x01(\v2\x0e.dlm.v1.HolderR\x06holder\x12&\n" +
@@ -9022,56 +9042,57 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	60,  // 68: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
 	52,  // 69: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
 	54,  // 70: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
-	60,  // 71: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
-	61,  // 72: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
-	62,  // 73: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
-	63,  // 74: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
-	33,  // 75: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
-	56,  // 76: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
-	33,  // 77: dlm.v1.PoolInfo.vacant:type_name -> dlm.v1.SlotRange
-	33,  // 78: dlm.v1.PoolInfo.inventory:type_name -> dlm.v1.SlotRange
-	55,  // 79: dlm.v1.PoolInfo.shortages:type_name -> dlm.v1.Shortage
-	1,   // 80: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	60,  // 81: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	60,  // 82: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	65,  // 83: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	66,  // 84: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	69,  // 85: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	35,  // 86: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	67,  // 87: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	26,  // 88: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	36,  // 89: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	49,  // 90: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	54,  // 91: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
-	51,  // 92: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
-	61,  // 93: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	62,  // 94: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	54,  // 95: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
-	63,  // 96: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
-	0,   // 97: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	33,  // 98: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,   // 99: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	64,  // 100: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
-	62,  // 101: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
-	61,  // 102: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
-	55,  // 103: dlm.v1.Obstacle.shortage:type_name -> dlm.v1.Shortage
-	31,  // 104: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	68,  // 105: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
-	27,  // 106: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	6,   // 107: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	38,  // 108: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	72,  // 109: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	32,  // 110: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	59,  // 111: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	37,  // 112: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	76,  // 113: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	77,  // 114: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	11,  // 115: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	116, // [116:116] is the sub-list for method output_type
-	116, // [116:116] is the sub-list for method input_type
-	116, // [116:116] is the sub-list for extension type_name
-	116, // [116:116] is the sub-list for extension extendee
-	0,   // [0:116] is the sub-list for field type_name
+	54,  // 71: dlm.v1.BrowseAnswer.with_disabled:type_name -> dlm.v1.PoolInfo
+	60,  // 72: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
+	61,  // 73: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
+	62,  // 74: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
+	63,  // 75: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
+	33,  // 76: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
+	56,  // 77: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
+	33,  // 78: dlm.v1.PoolInfo.vacant:type_name -> dlm.v1.SlotRange
+	33,  // 79: dlm.v1.PoolInfo.inventory:type_name -> dlm.v1.SlotRange
+	55,  // 80: dlm.v1.PoolInfo.shortages:type_name -> dlm.v1.Shortage
+	1,   // 81: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	60,  // 82: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	60,  // 83: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	65,  // 84: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	66,  // 85: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	69,  // 86: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	35,  // 87: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	67,  // 88: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	26,  // 89: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	36,  // 90: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	49,  // 91: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	54,  // 92: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
+	51,  // 93: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
+	61,  // 94: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	62,  // 95: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	54,  // 96: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
+	63,  // 97: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
+	0,   // 98: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	33,  // 99: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,   // 100: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	64,  // 101: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
+	62,  // 102: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
+	61,  // 103: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
+	55,  // 104: dlm.v1.Obstacle.shortage:type_name -> dlm.v1.Shortage
+	31,  // 105: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	68,  // 106: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
+	27,  // 107: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	6,   // 108: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	38,  // 109: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	72,  // 110: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	32,  // 111: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	59,  // 112: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	37,  // 113: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	76,  // 114: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	77,  // 115: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	11,  // 116: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	117, // [117:117] is the sub-list for method output_type
+	117, // [117:117] is the sub-list for method input_type
+	117, // [117:117] is the sub-list for extension type_name
+	117, // [117:117] is the sub-list for extension extendee
+	0,   // [0:117] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }

@@ -4194,6 +4194,27 @@ func (m *BrowseAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.WithDisabled) > 0 {
+		for iNdEx := len(m.WithDisabled) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.WithDisabled[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0x1
+			i--
+			dAtA[i] = 0x8a
+		}
+	}
+	if m.DisabledSlots != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DisabledSlots))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x80
+	}
 	if len(m.Blocked) > 0 {
 		for iNdEx := len(m.Blocked) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Blocked[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -8764,6 +8785,15 @@ func (m *BrowseAnswer) SizeVT() (n int) {
 		for _, e := range m.Blocked {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if m.DisabledSlots != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.DisabledSlots))
+	}
+	if len(m.WithDisabled) > 0 {
+		for _, e := range m.WithDisabled {
+			l = e.SizeVT()
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
 	n += len(m.unknownFields)
@@ -19826,6 +19856,59 @@ func (m *BrowseAnswer) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Blocked = append(m.Blocked, &PoolInfo{})
 			if err := m.Blocked[len(m.Blocked)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		case 16:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DisabledSlots", wireType)
+			}
+			m.DisabledSlots = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DisabledSlots |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 17:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WithDisabled", wireType)
+			}
+			var msglen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				msglen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if msglen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + msglen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.WithDisabled = append(m.WithDisabled, &PoolInfo{})
+			if err := m.WithDisabled[len(m.WithDisabled)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
 			iNdEx = postIndex
