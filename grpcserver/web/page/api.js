@@ -122,6 +122,11 @@ export async function getLock(name) {
   const { locks } = await get("locks", { readable: true, prefix: name, limit: 1, parties: 1000 });
   const lock = locks.find((l) => l.lock === name);
   if (lock && !lock.pool) return lock;
+  return { lock: name, holders: [], waiters: [], ...lock, pool: await getPool(name) };
+}
+
+/** @param {string} name */
+export async function getPool(name) {
   const { pools } = await get("pools", { prefix: name, limit: 1 });
-  return { lock: name, holders: [], waiters: [], ...lock, pool: pools.find((p) => p.pool === name) };
+  return pools.find((p) => p.pool === name);
 }

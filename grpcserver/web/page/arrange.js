@@ -1,11 +1,16 @@
 // Sorts and groups the rows that are loaded.
 
-/** @param {Column<unknown>} column */
-export const sortName = (column) => column.title.toLowerCase().replaceAll(" ", "-");
+/**
+ * An attribute's key may equal another column's title, so it is marked.
+ * @param {Column<unknown>} column
+ */
+export const sortName = ({ title, kind }) =>
+  kind === "value" ? `.${title}` : title.toLowerCase().replaceAll(" ", "-");
 
 /**
- * @param {unknown[]} items
- * @param {Column<unknown>[]} columns
+ * @template T
+ * @param {T[]} items
+ * @param {Column<T>[]} columns
  * @param {string} sort a column's sortName, after "-" for descending order
  */
 export function sorted(items, columns, sort) {
@@ -34,4 +39,18 @@ export function grouped(items, nameOf) {
     groups.get(prefix).push(item);
   });
   return groups;
+}
+
+/**
+ * Groups items by a text, the largest group first.
+ * @type {<T>(items: T[], textOf: (item: T) => string) => [string, T[]][]}
+ */
+export function groupedBy(items, textOf) {
+  const groups = new Map();
+  for (const item of items) {
+    const text = textOf(item);
+    if (!groups.has(text)) groups.set(text, []);
+    groups.get(text).push(item);
+  }
+  return [...groups].sort(([, a], [, b]) => b.length - a.length);
 }

@@ -54,6 +54,7 @@ export function confirmAction(action) {
       "form",
       {},
       el("h2", { id: "whom" }, action.title),
+      action.choices,
       el("div", { id: "effect", "aria-live": "polite" }),
       action.fields,
       problem,
@@ -86,8 +87,9 @@ export function confirmAction(action) {
   dialog.replaceChildren(form);
   drawEffect();
   if (!dialog.open) dialog.showModal();
-  form.querySelector("input")?.focus();
-  form.querySelector("input")?.select();
+  const first = [...form.querySelectorAll("input")].find((input) => !input.closest(".checklist"));
+  first?.focus();
+  first?.select();
 }
 
 /** @param {string} message */

@@ -28,15 +28,16 @@ function setAttribute(element, name, value) {
 /**
  * Creates an element. The attribute data-key identifies it among its siblings, for update.
  * @param {string} selector a tag with its classes, such as "p.notice.red"
- * @param {Record<string, string | boolean | undefined | (() => void)>} attributes a function handles clicks
+ * @param {Record<string, string | boolean | undefined | ((event: Event) => void)>} attributes a function
+ *   is onclick or oninput
  * @param {Content[]} content
  */
 export function el(selector, attributes = {}, ...content) {
   const [tag, ...classes] = selector.split(".").filter(Boolean);
   const element = document.createElement(tag);
-  element.classList.add(...classes);
+  if (classes.length > 0) element.className = classes.join(" ");
   for (const [name, value] of Object.entries(attributes)) {
-    if (typeof value === "function") element.onclick = value;
+    if (typeof value === "function") element[name === "oninput" ? name : "onclick"] = value;
     else if (value) setAttribute(element, name, value === true ? "" : value);
   }
   element.append(...nodesOf(content));
@@ -52,6 +53,19 @@ export function update(id, ...content) {
   mergeChildren(byId(id, HTMLElement), nodesOf(content));
 }
 
+/** @param {Node} node */
+const keyOf = (node) => `${node.nodeName} ${node instanceof HTMLElement && node.getAttribute("data-key")}`;
+
+/**
+ * Is faster than iterating over childNodes.
+ * @param {Node} parent
+ */
+function childrenOf(parent) {
+  const children = [];
+  for (let child = parent.firstChild; child; child = child.nextSibling) children.push(child);
+  return children;
+}
+
 /**
  * Indexes siblings by their keys. Those without one are numbered within their tag.
  * @param {Node[]} nodes
@@ -60,7 +74,7 @@ function indexed(nodes) {
   const seen = /** @type {Map<string, number>} */ (new Map());
   return new Map(
     nodes.map((node) => {
-      const key = `${node.nodeName} ${node instanceof HTMLElement && node.dataset.key}`;
+      const key = keyOf(node);
       seen.set(key, (seen.get(key) ?? 0) + 1);
       return [`${seen.get(key)} ${key}`, node];
     }),
@@ -69,7 +83,10 @@ function indexed(nodes) {
 
 /** @type {(parent: HTMLElement, children: Node[]) => void} */
 function mergeChildren(parent, children) {
-  const present = indexed([...parent.childNodes]);
+  const olds = childrenOf(parent);
+  const inPlace = olds.length === children.length && olds.every((old, i) => keyOf(old) === keyOf(children[i]));
+  if (inPlace) return olds.forEach((old, i) => merge(old, children[i])); // the usual case, which needs no index
+  const present = indexed(olds);
   const wanted = indexed(children);
   for (const [key, node] of present) {
     if (!wanted.has(key)) parent.removeChild(node);
@@ -95,9 +112,12 @@ function merge(old, fresh) {
   for (const name of old.getAttributeNames()) {
     if (!fresh.hasAttribute(name)) old.removeAttribute(name);
   }
-  for (const { name, value } of fresh.attributes) {
+  for (const name of fresh.getAttributeNames()) {
+    const value = fresh.getAttribute(name) ?? "";
     if (old.getAttribute(name) !== value) setAttribute(old, name, value);
   }
   old.onclick = fresh.onclick;
-  mergeChildren(old, [...fresh.childNodes]);
+  old.oninput = fresh.oninput;
+  if (old instanceof HTMLInputElement && old.value !== old.defaultValue) old.value = old.defaultValue;
+  mergeChildren(old, childrenOf(fresh));
 }

@@ -33,6 +33,19 @@ const second = /** @type {const} */ ({ ...minute, second: "2-digit" });
 /** @type {(time: number, precision: "day" | "minute" | "second") => string} */
 export const clock = (time, precision) => new Date(time).toLocaleString(undefined, { day, minute, second }[precision]);
 
+/** @type {Intl.DateTimeFormat[] | undefined} */
+let momentFormats;
+
+/**
+ * Writes a time to the minute, with its day unless that is today.
+ * @type {(time: number, now: number) => string}
+ */
+export function moment(time, now) {
+  momentFormats ??= [minute, { ...day, ...minute }].map((parts) => new Intl.DateTimeFormat(undefined, parts));
+  const [short, long] = momentFormats;
+  return (new Date(time).toDateString() === new Date(now).toDateString() ? short : long).format(time);
+}
+
 /** @type {Intl.DateTimeFormat | undefined} It is slow to create, and a list has many dates. */
 let dateFormat;
 

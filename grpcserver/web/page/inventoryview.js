@@ -1,85 +1,179 @@
-// The slots of a named pool, as a table.
+// The slots of a named pool, as a table with its filter. The filter's settings are parameters of the
+// address.
 
+import { sorted } from "./arrange.js";
 import { confirmAction } from "./confirm.js";
 import { el } from "./dom.js";
-import { holderName } from "./holds.js";
-import { linked, plain } from "./links.js";
+import { count } from "./format.js";
 import { disableNamed, enableNamed } from "./namedactions.js";
-import { currentRoute } from "./route.js";
-import { originOf, slotMeter, slotsOf, tallyOf } from "./slots.js";
-import { badge, card, legend, muted, table } from "./widgets.js";
+import { filterPool } from "./route.js";
+import { attributeColumns, layoutOf, nameColumn, stateColumn, timeColumns, useColumn } from "./slotcolumns.js";
+import { slotMeter, slotStates } from "./slots.js";
+import { cells, columnHead, empty, footnote, notice } from "./widgets.js";
 
-/** @typedef {NamedSlot & import("./slots.js").Slot & {holder?: Holder}} Row */
-
-const tones = /** @type {const} */ ({ held: "blue", free: "green", draining: "amber", disabled: "" });
+/** @typedef {import("./inventory.js").Row} Row */
+/** @typedef {import("./inventory.js").Selection} Selection */
 
 /**
- * Every grant makes a slot dirty, so the mark of a held one says nothing.
- * @param {Row} row
+ * @typedef {object} PoolView
+ * @property {LockState} lock
+ * @property {Pool} pool
+ * @property {Selection} selection
+ * @property {URLSearchParams} params
+ * @property {boolean} editable
+ * @property {number} now when the lock was read
  */
-function markOf({ state, dirty }) {
-  if (state === "held" || state === "draining") return "";
-  const title = "Its next holder must clean it up";
-  return dirty ? el("span.badge.amber", { title }, "dirty") : muted("clean");
+
+/** A longer table makes typing slow, so it needs a click. */
+const firstRows = 250;
+const filterNames = ["find", "select", "state"];
+
+/** @type {(view: PoolView, changes: Record<string, string>) => void} */
+function setFilter({ lock }, changes) {
+  filterPool(lock.lock, changes);
+  const card = document.querySelector(".inventory");
+  const sheet = card?.closest("#sheet");
+  if (card && sheet && card.getBoundingClientRect().top < sheet.getBoundingClientRect().top) card.scrollIntoView();
 }
 
-/** @param {Row} row */
-const attributesOf = ({ attributes }) =>
-  Object.entries(attributes).map(([key, value]) => [el("span.attribute", {}, muted(`${key}=`), linked(value)), " "]);
+/** @type {(view: PoolView, aside: Content) => Content} */
+export function inventoryCard(view, aside) {
+  const { all, shown, problem } = view.selection;
+  const filtered = filterNames.some((name) => view.params.has(name));
+  const extent = filtered
+    ? `${shown.length.toLocaleString()} of ${all.length.toLocaleString()}`
+    : all.length.toLocaleString();
+  return el(
+    "div.card.inventory",
+    { "data-key": "Slots" },
+    el(
+      "div.card-head",
+      {},
+      el("div.buttons", {}, el("h2", {}, "Slots"), el("span.muted", { id: "shown", role: "status" }, extent)),
+      slotMeter(view.pool),
+      aside,
+    ),
+    el("div.filter", {}, filterFields(view), stateToggles(view, filtered), view.editable && bulkButtons(view)),
+    el("div", { id: "selector-problem", role: "status" }, problem && notice("amber", problem)),
+    shown.length > 0 ? slotTable(view) : !problem && empty("No slot passes this filter."),
+  );
+}
 
-/** @param {Row} row */
-const useOf = ({ holder, disabled }) => [
-  holder && el("p", {}, holderName(holder)),
-  disabled && [el("p", {}, plain(disabled.why ?? "")), originOf(disabled)],
-];
+/** @param {PoolView} view */
+function filterFields(view) {
+  /** @type {(name: string, attributes: Record<string, string | boolean>) => Content} */
+  const input = (name, attributes) =>
+    el("input", {
+      id: `slot-${name}`,
+      type: "search",
+      value: view.params.get(name) ?? "",
+      autocomplete: "off",
+      autocapitalize: "off",
+      spellcheck: "false",
+      oninput: (event) => setFilter(view, { [name]: /** @type {HTMLInputElement} */ (event.target).value }),
+      ...attributes,
+    });
+  return [
+    input("find", { "aria-label": "Filter by text", placeholder: "Name, attribute, holder or reason" }),
+    input("select", {
+      "aria-label": "Filter by selector",
+      placeholder: "Selector: os=ios,version>=17",
+      "aria-describedby": "selector-problem",
+      "aria-invalid": String(view.selection.problem !== ""),
+    }),
+  ];
+}
 
-/** @type {Column<Row>[]} */
-const columns = [
-  { title: "Name", show: (row) => [el("b", {}, plain(row.name)), muted(` #${row.number}`)] },
-  { title: "State", show: (row) => [badge(row.state, tones[row.state]), " ", markOf(row)], short: true },
-  { title: "Attributes", show: attributesOf },
-  { title: "Holder or reason", show: useOf },
-];
+/**
+ * Each toggle counts the slots that pass the text and the selector.
+ * @type {(view: PoolView, filtered: boolean) => Content}
+ */
+function stateToggles(view, filtered) {
+  const { matching, states } = view.selection;
+  const toggles = slotStates.map((state) => {
+    const chosen = states.includes(state);
+    const next = chosen ? states.filter((other) => other !== state) : [...states, state];
+    const onclick = () => setFilter(view, { state: next.join() });
+    const n = matching.filter((row) => row.state === state).length;
+    const attributes = { id: `state-${state}`, "aria-pressed": String(chosen), onclick };
+    return el("button", attributes, el(`span.swatch.${state}`), `${n.toLocaleString()} ${state}`);
+  });
+  const clear = () => setFilter(view, Object.fromEntries(filterNames.map((name) => [name, ""])));
+  return el(
+    "div.buttons",
+    { role: "group", "aria-label": "Filter by state" },
+    toggles,
+    el("button.plain", { id: "clear-filter", ...handler(filtered, clear) }, "Clear"),
+  );
+}
 
-/** @type {(lock: LockState) => Column<Row>} */
-const buttonColumn = (lock) => ({
+/**
+ * A button that has nothing to do stays focusable, because it may have the focus from its last use.
+ * @type {(usable: boolean, onclick: () => void) => Record<string, string | (() => void)>}
+ */
+const handler = (usable, onclick) => (usable ? { onclick } : { "aria-disabled": "true" });
+
+/** @param {PoolView} view */
+function bulkButtons({ lock, selection: { all, shown } }) {
+  /** @type {(verb: string, n: number, action: () => Action) => Content} */
+  const button = (verb, n, action) =>
+    el(
+      "button",
+      { id: `${verb.toLowerCase()}-shown`, ...handler(n > 0, () => confirmAction(action())) },
+      `${verb} ${count(n, "slot")}…`,
+    );
+  const disabled = shown.filter((row) => row.disabled).length;
+  return el(
+    "div.buttons.bulk",
+    {},
+    button("Disable", shown.length - disabled, () => disableNamed(lock, shown, all)),
+    button("Enable", disabled, () => enableNamed(lock, shown)),
+  );
+}
+
+/** @type {(view: PoolView) => Column<Row>} */
+const buttonColumn = ({ lock, selection }) => ({
   title: "Change",
   short: true,
+  kind: "change",
   show(row) {
     const verb = row.disabled ? "Enable" : "Disable";
-    const onclick = () => confirmAction(row.disabled ? enableNamed(lock, row, row.disabled) : disableNamed(lock, row));
-    return el("button", { "aria-label": `${verb} ${row.name}…`, onclick }, `${verb}…`);
+    const action = () => (row.disabled ? enableNamed(lock, [row]) : disableNamed(lock, [row], selection.all));
+    return el("button", { "aria-label": `${verb} ${row.name}…`, onclick: () => confirmAction(action()) }, `${verb}…`);
   },
 });
 
-/**
- * Puts first the slots that the user has searched for, and then the disabled ones.
- * @type {(lock: LockState, pool: Pool) => Row[]}
- */
-function rowsOf(lock, pool) {
-  const inventory = new Map(pool.inventory?.map((slot) => [slot.number, slot]));
-  const holders = new Map(lock.holders.flatMap((hold) => (hold.slots ?? []).map((slot) => [slot, hold])));
-  const rows = slotsOf(pool).flatMap((slot) => {
-    const named = inventory.get(slot.number);
-    const holder = pool.exclusive ? lock.holders.at(0) : holders.get(slot.number);
-    return named ? [{ ...named, ...slot, holder }] : [];
-  });
-  const find = currentRoute().params.get("find")?.trim().toLowerCase();
-  /** @param {Row} row */
-  function rank({ name, disabled }) {
-    if (find && name.toLowerCase().includes(find)) return 0;
-    return disabled ? 1 : 2;
-  }
-  return rows.sort((a, b) => rank(a) - rank(b));
-}
-
-/** @type {(lock: LockState, pool: Pool, editable: boolean) => Content} */
-export function inventoryCard(lock, pool, editable) {
-  const rows = table(editable ? [...columns, buttonColumn(lock)] : columns, rowsOf(lock, pool), (row) => row.name);
-  return card(
-    "Slots",
-    legend(tallyOf(pool).map(({ state, n }) => [state, `${n} ${state}`])),
-    el("div.entry", {}, slotMeter(pool)),
-    el("div.inventory", { tabindex: "0", role: "group", "aria-label": "Named slots" }, rows),
-  );
+/** @param {PoolView} view */
+function slotTable(view) {
+  const { params, selection } = view;
+  const terms = params.get("select")?.split(",") ?? [];
+  /** @param {string} term */
+  const narrow = (term) => setFilter(view, { select: [...new Set([...terms, term])].join() });
+  const columns = [
+    nameColumn((row) => `#history?${new URLSearchParams({ find: row.name })}`, "Show its past holds"),
+    stateColumn,
+    ...attributeColumns(selection.all, narrow),
+    useColumn,
+    ...timeColumns(view.now),
+    ...(view.editable ? [buttonColumn(view)] : []),
+  ];
+  const sort = params.get("sort") ?? "";
+  const rows = sorted(selection.shown, columns, sort).slice(0, params.has("all") ? undefined : firstRows);
+  const heads = columns.map((column) => columnHead(column, sort, rows[0], (next) => setFilter(view, { sort: next })));
+  const lines = rows.map((row) => el("tr", { "data-key": row.name }, cells(columns, row)));
+  const rest = selection.shown.length - rows.length;
+  const onclick = () => filterPool(view.lock.lock, { all: "1" });
+  return [
+    el(
+      `table.slot-table.${layoutOf(selection.all, innerWidth)}`,
+      { "aria-label": "Named slots" },
+      el("thead", {}, el("tr", {}, heads)),
+      el("tbody", {}, lines),
+    ),
+    rest > 0 &&
+      footnote(
+        `${count(rest, "more slot passes", "more slots pass")} the filter. `,
+        el("button", { onclick }, "Show all"),
+      ),
+  ];
 }

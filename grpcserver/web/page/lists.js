@@ -3,6 +3,7 @@
 import { asFailure, Failure, get } from "./api.js";
 import { el } from "./dom.js";
 import { date, duration, lasted } from "./format.js";
+import { foundPoolLink, foundSlots } from "./foundslots.js";
 import { byName, downloadOf, memberName, problemOf, roleOf, silenceOf } from "./health.js";
 import { failed, heldBy, heldSlots, longestWait, modeOf, nextWaiter, waiterCount, whatIsRecorded } from "./holds.js";
 import { labelOf, linked, lockLink, plain, principal, who } from "./links.js";
@@ -62,18 +63,22 @@ function foundCard(title, list, find, rows) {
 }
 
 /**
- * Adds pools and past holds to the main search, because the list has only locks that are in use.
+ * Adds pools, slots and past holds to the main search, because the list has only locks that are in use.
  * @type {(find: string) => Promise<() => Content>}
  */
 async function searchElsewhere(find) {
   const [named, past] = await Promise.all([searchAlso(pools, find), searchAlso(history, find)]);
-  return () => [foundCard("Pools", pools, find, named), foundCard("Past holds", history, find, past)];
+  return () => [
+    !(named instanceof Failure) && named.elsewhere?.(),
+    foundCard("Pools", pools, find, named),
+    foundCard("Past holds", history, find, past),
+  ];
 }
 
 /** @type {List<LockState>} */
 const locks = {
   title: "Locks",
-  hint: "Search jobs, locks and pools",
+  hint: "Search jobs, locks, pools and slots",
   empty: "No locks are held.",
   async load({ find, limit, waiters }) {
     const parties = find ? 0 : 2; // a search must see every holder and waiter
@@ -116,17 +121,22 @@ const waits = {
 /** @type {List<Pool>} */
 const pools = {
   title: "Pools",
-  hint: "Search pools and slots by name",
+  hint: "Search pools, slots and attributes",
   empty: "No pools are defined.",
   async load({ find, limit }) {
     const page = await get("pools", { find, limit });
-    return { items: page.pools, more: Boolean(page.next) };
+    const slots = () => page.pools.map((pool) => foundSlots(pool, find));
+    return {
+      items: page.pools,
+      more: Boolean(page.next),
+      elsewhere: find && page.pools.length > 0 ? slots : undefined,
+    };
   },
   key: (p) => p.pool,
   name: (p) => p.pool,
   warn: (p) => Boolean(p.blocked),
   columns: [
-    { title: "Pool", show: (p) => lockLink(p.pool, p), order: (p) => p.pool },
+    { title: "Pool", show: foundPoolLink, order: (p) => p.pool },
     { title: "Slots", show: (p) => [slotMeter(p), muted(usageOf(p))] },
     { title: "Size", show: (p) => String(sizeOf(p)), order: sizeOf, short: true },
     { title: "Free", show: (p) => String(freeSlots(p)), order: freeSlots, short: true },

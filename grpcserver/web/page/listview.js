@@ -1,13 +1,13 @@
 // Draws a list with its controls. Their settings are parameters of the address.
 
-import { grouped, sorted, sortName } from "./arrange.js";
+import { grouped, sorted } from "./arrange.js";
 import { actionButton } from "./confirm.js";
 import { byId, el, update } from "./dom.js";
 import { count, date } from "./format.js";
 import { plain } from "./links.js";
 import { definePool } from "./poolactions.js";
 import { showList } from "./route.js";
-import { badge, cells, empty, footnote, muted, usedColumns } from "./widgets.js";
+import { badge, cells, columnHead, empty, footnote, muted, usedColumns } from "./widgets.js";
 
 const firstRows = 100;
 const furtherRows = 300;
@@ -80,22 +80,11 @@ export function drawRows(list, params, rows) {
   byId("list", HTMLTableElement).hidden = items.length === 0;
   update(
     "titles",
-    columns.map((column) => columnHead(column, sort, items[0])),
+    columns.map((column) => columnHead(column, sort, items[0], (next) => showList({ sort: next }))),
   );
   update("rows", list.name && params.has("group") ? [...grouped(items, list.name)].map(group) : items.map(row));
   update("rest", rows ? remainder(list, params, rows) : empty("Loading…"));
   update("elsewhere", rows?.elsewhere?.());
-}
-
-/** @type {(column: Column<unknown>, sort: string, sample: unknown) => Content} */
-function columnHead(column, sort, sample) {
-  if (!column.order || !sample) return el("th", { scope: "col" }, column.title);
-  const up = sortName(column);
-  const down = `-${up}`;
-  const cycle = typeof column.order(sample) === "number" ? [down, up, ""] : [up, down, ""];
-  const onclick = () => showList({ sort: cycle[(cycle.indexOf(sort) + 1) % cycle.length] });
-  const direction = (sort === up && "ascending") || (sort === down && "descending");
-  return el("th.sortable", { scope: "col", "aria-sort": direction }, el("button", { onclick }, column.title));
 }
 
 /** @type {(prefix: string, rows: number, columns: number, redraw: () => void) => Content} */

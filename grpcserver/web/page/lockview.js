@@ -14,26 +14,35 @@ import {
   waiterCount,
   wishOf,
 } from "./holds.js";
+import { selectionOf } from "./inventory.js";
 import { inventoryCard } from "./inventoryview.js";
 import { labelOf, linked, plain, sessionLink, who } from "./links.js";
 import { blockedBy, howToUnblock, whyBlocked } from "./obstacles.js";
 import { covers } from "./permissions.js";
 import { poolButtons, slotCard } from "./poolview.js";
 import { revokeAllButton, revokeButton } from "./revoke.js";
+import { howToEndShortage, shortageLines } from "./shortages.js";
 import { sizeOf } from "./slots.js";
 import { mostBars, timeline, timelineLegend } from "./timeline.js";
 import { age, badge, card, empty, facts, footnote, muted, notice, table } from "./widgets.js";
 
+/** A named pool's table has every holder. Its filter chooses those that are described in full. */
+const mostNamedHolders = 20;
+
+/** @typedef {{may: Permitted, asPool: boolean, params: URLSearchParams, now: number}} Context */
+
 /**
  * Shows holders and waiters even if the cluster cannot give the history.
- * @type {(name: string, asPool: boolean) => Promise<(may: Permitted) => Detail>}
+ * @type {(name: string, asPool: boolean) => Promise<(may: Permitted, params: URLSearchParams) => Detail>}
  */
 export async function loadLock(name, asPool) {
   const [lock, past] = await Promise.all([
     getLock(name),
     get("history", { readable: true, lock: name, limit: mostBars }).catch(asFailure),
   ]);
-  return (may) => (covers(may.read, name) ? lockView(lock, past, may, asPool) : unreadable(lock, may));
+  const now = Date.now();
+  return (may, params) =>
+    covers(may.read, name) ? lockView(lock, past, { may, asPool, params, now }) : unreadable(lock, may);
 }
 
 /** @type {(lock: LockState, may: Permitted) => Detail} */
@@ -43,8 +52,9 @@ const unreadable = (lock, may) => ({
   body: notice("amber", "You may not read this lock, so this page cannot tell whether it is in use."),
 });
 
-/** @type {(lock: LockState, past: PastHolds | Failure, may: Permitted, asPool: boolean) => Detail} */
-function lockView(lock, past, may, asPool) {
+/** @type {(lock: LockState, past: PastHolds | Failure, context: Context) => Detail} */
+function lockView(lock, past, context) {
+  const { may, asPool } = context;
   const mayRevoke = covers(may.revoke, lock.lock);
   const mayChange = covers(may.pools, lock.lock);
   const counted = asPool || Boolean(lock.pool ?? lock.permits);
@@ -58,30 +68,65 @@ function lockView(lock, past, may, asPool) {
     actions: [mayChange && counted && poolButtons(lock), mayRevoke && lock.holders.length > 1 && revokeAllButton(lock)],
     body: [
       asPool && !lock.pool && notice("", "No pool of this name is defined."),
-      lock.pool?.blocked &&
-        notice("amber", el("b", {}, "The pool is blocked. "), whyBlocked(lock.pool), " ", howToUnblock),
-      cards(lock, history, { mayChange, mayRevoke }),
+      lock.pool?.blocked && blockedNotice(lock.pool),
+      lock.pool?.named ? namedCards(lock, lock.pool, history, context) : cards(lock, history, { mayChange, mayRevoke }),
     ],
   };
 }
 
-/**
- * Arranges the cards. Attributes and selectors need the full width.
- * @type {(lock: LockState, history: Content, may: {mayChange: boolean, mayRevoke: boolean}) => Content}
- */
+/** @param {Pool} pool */
+function blockedNotice(pool) {
+  if (!pool.named) return notice("amber", el("b", {}, "The pool is blocked. "), whyBlocked(pool), " ", howToUnblock);
+  const title = el("b", {}, "The pool is blocked by matching slots that are out of service. ");
+  return notice(
+    "amber",
+    title,
+    howToEndShortage,
+    shortageLines(pool).map((line) => [el("br"), line]),
+  );
+}
+
+/** @type {(lock: LockState, history: Content, may: {mayChange: boolean, mayRevoke: boolean}) => Content} */
 function cards(lock, history, { mayChange, mayRevoke }) {
-  const { pool } = lock;
-  const held = holders(lock, mayRevoke);
-  if (pool?.named) {
-    const columns = el("div.columns.reversed", {}, held, history);
-    return el("div.stack.named", {}, obstacle(lock), inventoryCard(lock, pool, mayChange), queue(lock), columns);
-  }
   return el(
     "div.columns.reversed",
     {},
-    el("div.stack", {}, obstacle(lock), pool && slotCard(lock, pool, mayChange), held),
+    el("div.stack", {}, obstacle(lock), lock.pool && slotCard(lock, lock.pool, mayChange), holders(lock, mayRevoke)),
     el("div.stack", {}, queue(lock), history),
   );
+}
+
+/**
+ * Attributes and selectors need the full width. The table may be long, so buttons lead past it.
+ * @type {(lock: LockState, pool: Pool, history: Content, context: Context) => Content}
+ */
+function namedCards(lock, pool, history, { may, params, now }) {
+  const selection = selectionOf(lock, pool, params);
+  const view = { lock, pool, selection, params, now, editable: covers(may.pools, lock.lock) };
+  const jumps = [jumpTo("Queue", waiterCount(lock)), jumpTo("Holders", holderCount(lock)), jumpTo("History", 0)];
+  const ofShown = new Set(selection.shown.map((row) => row.holder));
+  const holds = lock.holders
+    .filter((hold) => hold.mode === "exclusive" || ofShown.has(hold))
+    .slice(0, mostNamedHolders);
+  const inShortage = lock.waiters.length > 0 && nextWaiter(lock).blocked_by?.obstacles.at(0)?.shortage;
+  return el(
+    "div.stack.named",
+    {},
+    !inShortage && obstacle(lock),
+    inventoryCard(view, el("div.buttons", {}, jumps)),
+    queue(lock),
+    el("div.columns.reversed", {}, holders(lock, covers(may.revoke, lock.lock), holds), history),
+  );
+}
+
+/** @type {(title: string, n: number) => Content} */
+function jumpTo(title, n) {
+  const onclick = () => {
+    const target = document.querySelector(`#parts .card[data-key="${title}"]`);
+    target?.querySelector("a")?.focus({ preventScroll: true }); // so that Tab goes on from there
+    target?.scrollIntoView();
+  };
+  return el("button.plain", { onclick }, title, n > 0 && [" ", badge(n.toLocaleString())]);
 }
 
 /** @param {LockState} lock */
@@ -124,9 +169,10 @@ function obstacle(lock) {
 const remainder = (unlisted = 0, noun) =>
   unlisted > 0 && footnote(`Not shown: ${count(unlisted, `more ${noun}`)}. dlm locks lists all.`);
 
-/** @type {(lock: LockState, mayRevoke: boolean) => Content} */
-function holders(lock, mayRevoke) {
-  const entries = lock.holders.map((hold) =>
+/** @type {(lock: LockState, mayRevoke: boolean, holds?: Holder[]) => Content} */
+function holders(lock, mayRevoke, holds = lock.holders) {
+  const others = lock.holders.length - holds.length;
+  const entries = holds.map((hold) =>
     el(
       "section.entry",
       { "data-key": hold.token },
@@ -146,7 +192,8 @@ function holders(lock, mayRevoke) {
   return card(
     "Holders",
     holderCount(lock) > 0 && badge(modeOf(lock), "blue"),
-    entries.length > 0 ? entries : empty("Nobody holds it."),
+    lock.holders.length > 0 ? entries : empty("Nobody holds it."),
+    others > 0 && footnote(`Not shown: ${count(others, "more holder")}. The slots' filter chooses the holders too.`),
     remainder(lock.unlisted_holders, "holder"),
   );
 }

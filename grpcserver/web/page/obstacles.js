@@ -5,6 +5,7 @@ import { count, duration } from "./format.js";
 import { holderName, nextWaiter, wishOf } from "./holds.js";
 import { plain, who } from "./links.js";
 import { addressOf } from "./route.js";
+import { disabledMatches, wantedSlots } from "./shortages.js";
 import { commaList, muted } from "./widgets.js";
 
 /** @type {(parts: Content[], separator: string) => Content} */
@@ -42,19 +43,27 @@ function causes(obstacle, pool) {
     ],
     holders.length > 0 && commaList(holders.map(holderName), holders.length + unlisted_holders),
     delay_seconds > 0 && `a lock-delay after a lost hold, for another ${duration(delay_seconds)}`,
-    missing_slots > 0 && shortage(missing_slots, pool),
+    missing_slots > 0 &&
+      (obstacle.shortage ? tooFewMatches(obstacle, obstacle.shortage) : tooFewSlots(missing_slots, pool)),
   ];
   return joined(parts, ", and by ");
 }
 
+/** @type {(obstacle: Obstacle, shortage: Shortage) => Content} */
+const tooFewMatches = ({ lock, missing_slots = 0 }, shortage) => [
+  `matching slots that are out of service: it needs ${count(missing_slots, "more slot")}`,
+  wantedSlots(lock, shortage),
+  muted(" (disabled: ", disabledMatches(shortage), ")"),
+];
+
 /** @type {(missing: number, pool?: Pool) => string} */
-function shortage(missing, pool) {
+function tooFewSlots(missing, pool) {
   if (pool?.in_service === 0) return "the paused pool, which has no slot in service";
   const slots = pool?.named ? "matching slots" : "slots";
   return `${slots} that are out of service: it needs ${count(missing, "more slot")}`;
 }
 
-/** @param {Pool} pool which is blocked */
+/** @param {Pool} pool which is blocked, and has no names */
 export const whyBlocked = ({ missing_slots = 0 }) =>
   `The next waiter needs ${count(missing_slots, "more slot")} in service. Nobody passes it, so the free slots stay idle.`;
 

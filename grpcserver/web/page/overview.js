@@ -8,6 +8,8 @@ import { longestWait, nextWaiter, skippedRun, waiterCount } from "./holds.js";
 import { lockLink, plain, who } from "./links.js";
 import { blockedBy, howToUnblock, whyBlocked } from "./obstacles.js";
 import { coversAll } from "./permissions.js";
+import { addressOf } from "./route.js";
+import { howToEndShortage, reasonsOf, shortageLines, shortageText } from "./shortages.js";
 import { slotMeter, usageOf } from "./slots.js";
 import { age, badge, card, commaList, empty, footnote, muted } from "./widgets.js";
 
@@ -38,6 +40,7 @@ export function attention(overview, stale) {
     blockedPools(overview),
     stuckHolds(overview),
     !quiet && el(queues ? "div.columns.three" : "div.columns", {}, queues, longestWaits(overview), side),
+    disabledSlots(overview),
   ];
   return [verdict(overview, losses.length, stale), withCycle(overview, cards)];
 }
@@ -46,7 +49,7 @@ export function attention(overview, stale) {
 function findingsOf(overview, losses) {
   const { members, counts, partial } = overview;
   const unhealthy = members.filter(problemOf).length;
-  const { stuck = 0, blocked_pools = 0 } = counts;
+  const { stuck = 0, blocked_pools = 0, disabled_slots = 0 } = counts;
   return [
     isDeadlocked(overview) && "A deadlock",
     unhealthy > 0 && count(unhealthy, "unhealthy member"),
@@ -56,6 +59,7 @@ function findingsOf(overview, losses) {
       `${partial ? "over " : ""}${count(counts.waiters, "waiter")} on ${count(counts.contended, "lock")}`,
     counts.full_pools > 0 && count(counts.full_pools, "full pool"),
     losses > 0 && (losses < overviewRows ? count(losses, "recent loss", "recent losses") : `${losses}+ recent losses`),
+    disabled_slots > 0 && count(disabled_slots, "disabled slot"),
   ].filter((finding) => finding !== false);
 }
 
@@ -83,16 +87,32 @@ function verdict(overview, losses, stale) {
   } else if (findings.length === 0) {
     const text = "The cluster is healthy. Nobody waits, no pool is full, and no lock was lost in the last hour.";
     look = { tone: "green", sign: "✓", title: "All is well", text };
-  } else if (findings.length === 1 && counts.waiters > 0) {
-    const text = `The cluster is healthy. ${doubt || "Waiting alone is no fault: an election's standbys always wait."}`;
+  } else if (findings.length === [counts.waiters, counts.disabled_slots].filter(Boolean).length) {
+    const harmless =
+      counts.waiters > 0 ? "Waiting alone is no fault: an election's standbys always wait." : "Nobody waits.";
+    const text = `The cluster is healthy. ${doubt || harmless}`;
     look = { tone: "blue", sign: "i", title, text };
   }
   return el(
     "div.card.verdict",
     {},
     el(`span.sign.${look.tone}`, { "aria-hidden": "true" }, look.sign),
-    el("div", {}, el("h1", {}, look.title), el("p.muted", {}, look.text, scope(may.read))),
+    el(
+      "div",
+      {},
+      el("h1", {}, look.title),
+      el("p.muted", {}, look.text, scope(may.read)),
+      !stale && firstShortage(overview),
+    ),
     !stale && el("p.members", {}, byName(members).map(memberChip)),
+  );
+}
+
+/** @param {Overview} overview */
+function firstShortage({ blocked_pools = [] }) {
+  const pool = blocked_pools.find(({ shortages }) => shortages);
+  return (
+    pool?.shortages && el("p", {}, "In ", el("b", {}, plain(pool.pool)), ", ", shortageText(pool, pool.shortages[0]))
   );
 }
 
@@ -172,13 +192,40 @@ function stuckHolds({ stuck = [], counts }) {
 /** @param {Overview} overview */
 function blockedPools({ blocked_pools = [], counts }) {
   if (blocked_pools.length === 0) return "";
-  const entries = blocked_pools.map((pool) => poolEntry(pool, whyBlocked(pool)));
+  const entries = blocked_pools.map((pool) =>
+    poolEntry(pool, ...(pool.named ? shortageLines(pool) : [whyBlocked(pool)])),
+  );
+  const remedies = new Set(blocked_pools.map((pool) => (pool.named ? howToEndShortage : howToUnblock)));
   const unlisted = (counts.blocked_pools ?? 0) - entries.length;
   return card(
     "Blocked pools",
     more("#pools", "All pools"),
     el("div.across", {}, entries),
-    footnote(howToUnblock, unlisted > 0 && ` ${count(unlisted, "more pool is", "more pools are")} blocked.`),
+    footnote([...remedies].join(" "), unlisted > 0 && ` ${count(unlisted, "more pool is", "more pools are")} blocked.`),
+  );
+}
+
+/** @param {Overview} overview */
+function disabledSlots({ pools_with_disabled: pools = [], counts }) {
+  if (pools.length === 0) return "";
+  const entries = pools.map((pool) => {
+    const href = addressOf("pool", pool.pool, pool.named ? { state: "draining,disabled" } : {});
+    const name = el("a.open", { href }, plain(pool.pool));
+    const held = pool.disabled.filter(({ slot }) => pool.held.includes(slot)).length;
+    const figure = el(
+      "span",
+      {},
+      el("b", {}, count(pool.disabled.length, "slot")),
+      held > 0 && muted(`, ${held} still held`),
+    );
+    return entry(pool.pool, name, figure, reasonsOf(pool.disabled));
+  });
+  const unlisted = pools.reduce((rest, pool) => rest - pool.disabled.length, counts.disabled_slots ?? 0);
+  return card(
+    "Disabled slots",
+    more("#pools", "All pools"),
+    el("div.across", {}, entries),
+    unlisted > 0 && footnote(`${count(unlisted, "more slot is", "more slots are")} disabled in other pools.`),
   );
 }
 

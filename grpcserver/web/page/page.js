@@ -5,8 +5,8 @@
 //                  rows                              listview.js, with the columns of lists.js
 //                  detail                            sheet.js, with lockview.js or sessionview.js
 //
-// A view is a function of the latest response. Its buttons pass an action of revoke.js or
-// poolactions.js to confirm.js.
+// A view is a function of the address and the latest response. Its buttons pass an action of revoke.js,
+// poolactions.js or namedactions.js to confirm.js.
 
 import { get } from "./api.js";
 import { changes, dismiss } from "./confirm.js";
@@ -23,14 +23,14 @@ import { listPause, sessionPause } from "./pace.js";
 import { currentRoute } from "./route.js";
 import { drawSearch, setUpSearch } from "./search.js";
 import { loadSession } from "./sessionview.js";
-import { drawSheet, hideSheet, leaveSheet, openSheet, setUpSheet } from "./sheet.js";
+import { drawSheet, hideSheet, isSheetOpen, leaveSheet, openSheet, setUpSheet } from "./sheet.js";
 import { askForToken, setUpSignIn } from "./signin.js";
 
 /** @type {Feed<Overview>} */
 const overview = new Feed(draw);
 /** @type {Feed<Rows<unknown>>} */
 const rows = new Feed(draw);
-/** @type {Feed<(may: Permitted) => Detail>} */
+/** @type {Feed<(may: Permitted, params: URLSearchParams) => Detail>} */
 const detail = new Feed(draw);
 const feeds = [overview, rows, detail];
 
@@ -38,10 +38,14 @@ let route = currentRoute();
 let list = overviewList;
 /** Identifies the request of the feed rows. */
 let requested = "";
+/** Identifies the request of the feed detail. It outlasts a change of a pool's filter. */
+let opened = "";
 /** The server has refused the caller. Each further attempt would be a line in its audit log. */
 let refused = false;
-/** @type {{route?: object, rows?: object}} What the list shows. It is too long to draw for each response. */
+/** @type {{layout?: string, rows?: object}} What the list shows. It is too long to draw for each response. */
 let drawn = {};
+/** @type {unknown[]} What the sheet shows. A pool's table is too long as well. */
+let sheetInputs = [];
 
 function draw() {
   const refusal = feeds.find((feed) => feed.failure?.status === 403)?.failure;
@@ -54,14 +58,20 @@ function draw() {
   update("attention", list === overviewList && data && attention(data, outdated));
   drawToolbar(list, route, rows, data?.may);
   const visible = data && rows.data; // or the overview would push the rows down when it arrives
-  if (drawn.route !== route || drawn.rows !== visible) drawRows(list, route.params, visible);
-  drawn = { route, rows: visible };
-  if (data && detail.data) drawDetail(detail.data(data.may), data);
+  const layout = `${route.view}?${route.params} ${innerWidth}`;
+  if (drawn.layout !== layout || drawn.rows !== visible) drawRows(list, route.params, visible);
+  drawn = { layout, rows: visible };
+  if (data) drawDetail(data);
 }
 
-/** @type {(view: Detail, data: Overview) => void} */
-function drawDetail(view, data) {
-  const involved = route.detail && isInCycle(data, route.detail);
+/** @param {Overview} data */
+function drawDetail(data) {
+  if (!route.detail || !detail.data) return;
+  const involved = isInCycle(data, route.detail);
+  const inputs = [route, detail.data, JSON.stringify(data.may), involved && data, innerWidth];
+  if (inputs.every((input, i) => input === sheetInputs[i])) return;
+  sheetInputs = inputs;
+  const view = detail.data(data.may, route.detail.params);
   drawSheet(involved ? { ...view, body: withCycle(data, view.body) } : view);
 }
 
@@ -87,10 +97,13 @@ function loadRows() {
 }
 
 function loadDetail() {
+  const request = JSON.stringify([route.detail?.kind, route.detail?.name]);
+  if (request === opened && isSheetOpen()) return;
+  opened = request;
   detail.stop();
   if (!route.detail) return hideSheet();
   const { kind, name } = route.detail;
-  openSheet(name);
+  openSheet(name, kind === "pool");
   const pace = () => sessionPause(overview.data);
   if (kind === "session") detail.start(() => loadSession(name), pace);
   else detail.start(() => loadLock(name, kind === "pool"));
@@ -118,7 +131,7 @@ function navigate() {
 /** Loads everything anew, as the caller who is now signed in. */
 function start() {
   refused = false;
-  requested = "";
+  requested = opened = "";
   for (const feed of feeds) feed.stop();
   // The first screen does not wait for the deadlock search.
   overview.start(() => (overview.data ? searchedOverview(overviewRows) : get("overview", { limit: overviewRows })));
@@ -131,5 +144,6 @@ setUpSheet();
 changes.addEventListener("change", () => feeds.forEach((feed) => feed.refresh()));
 addEventListener("keydown", handleKey);
 addEventListener("resize", revealTab);
+addEventListener("resize", draw);
 addEventListener("hashchange", navigate);
 start();

@@ -2,16 +2,25 @@
 //
 //   #locks?find=deploy&sort=-waiters       a list
 //   #lock/NAME, #pool/NAME, #session/ID    a detail, which opens over the list that led to it
+//   #pool/NAME?select=os=ios&state=free    a pool with a filter
 
-/** @typedef {{view: string, params: URLSearchParams, detail?: {kind: string, name: string}}} Route */
+/** @typedef {{kind: string, name: string, params: URLSearchParams}} DetailRoute */
+/** @typedef {{view: string, params: URLSearchParams, detail?: DetailRoute}} Route */
 
-/** @type {(kind: "lock" | "pool" | "session", name: string) => string} */
-export function addressOf(kind, name) {
-  const escaped = encodeURIComponent(name)
+/** @type {(kind: "lock" | "pool" | "session", name: string, filter?: Record<string, string>) => string} */
+export function addressOf(kind, name, filter = {}) {
+  const settings = Object.entries(filter).filter(([, value]) => value);
+  const query = settings.map(
+    ([key, value]) => `${escaped(key)}=${escaped(value).replaceAll("%3D", "=").replaceAll("%2C", ",")}`,
+  );
+  return `#${kind}/${escaped(name)}${query.length > 0 ? "?" : ""}${query.join("&")}`;
+}
+
+/** @param {string} text */
+const escaped = (text) =>
+  encodeURIComponent(text)
     .replaceAll("%2F", "/")
     .replace(/[!'()*]|\.$/g, (c) => `%${c.charCodeAt(0).toString(16)}`); // a chat would end the link there
-  return `#${kind}/${escaped}`;
-}
 
 /** @param {string} text */
 function decode(text) {
@@ -26,14 +35,15 @@ let lastList = "";
 
 /** @returns {Route} */
 export function currentRoute() {
-  const [, kind, name] = /^#(lock|pool|session)\/(.+)/.exec(location.hash) ?? [];
+  const [, kind, name, filter] =
+    /^#(pool)\/([^?]+)\?(.*)/.exec(location.hash) ?? /^#(lock|pool|session)\/(.+)/.exec(location.hash) ?? [];
   if (kind && !history.state) history.replaceState(lastList || `#${kind}s`, "");
   lastList = kind ? history.state : location.hash || "#overview";
   const [view, ...query] = lastList.slice(1).split("?");
   return {
     view,
     params: new URLSearchParams(query.join("?")),
-    detail: kind ? { kind, name: decode(name) } : undefined,
+    detail: kind ? { kind, name: decode(name), params: new URLSearchParams(filter) } : undefined,
   };
 }
 
@@ -53,4 +63,15 @@ export function showList(changes = {}, { view = currentRoute().view, replace = f
   const address = query ? `#${view}?${query}` : `#${view}`;
   if (replace) location.replace(address);
   else location.hash = address;
+}
+
+/**
+ * Changes the filter of the pool that is shown. The back button skips these steps.
+ * @param {string} pool
+ * @param {Record<string, string>} changes an empty value removes a parameter
+ */
+export function filterPool(pool, changes) {
+  const filter = { ...Object.fromEntries(currentRoute().detail?.params ?? []), ...changes };
+  history.replaceState(history.state, "", addressOf("pool", pool, filter));
+  dispatchEvent(new HashChangeEvent("hashchange")); // at once, or a refresh could undo a keystroke
 }

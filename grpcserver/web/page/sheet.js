@@ -12,6 +12,8 @@ const sheet = byId("sheet", HTMLElement);
 /** False once the page itself has hidden the sheet, which must not change the address. */
 let wanted = false;
 
+export const isSheetOpen = () => dialog.open;
+
 /** @param {Detail} detail */
 export function drawSheet({ title, actions, body }) {
   update("what", title);
@@ -19,9 +21,10 @@ export function drawSheet({ title, actions, body }) {
   update("parts", body);
 }
 
-/** @param {string} name */
-export function openSheet(name) {
+/** @type {(name: string, wholeWindow: boolean) => void} */
+export function openSheet(name, wholeWindow) {
   wanted = true;
+  sheet.classList.toggle("whole", wholeWindow);
   drawSheet({ title: plain(name), actions: "", body: empty("Loading…") });
   if (!dialog.open) dialog.show();
   main.inert = true;

@@ -32,9 +32,12 @@ export function slotsOf(pool) {
 export const sizeOf = (pool) => pool.size - (pool.vacant?.length ?? 0);
 
 /** @param {DisabledSlot} record */
-export function originOf({ by, by_client, since }) {
-  const author = [by_client, by].filter(Boolean).join(": ");
-  return muted("Disabled", author && [" by ", plain(author)], since && ` on ${date(since)}`);
+export const authorOf = ({ by, by_client }) => [by_client, by].filter(Boolean).join(": ");
+
+/** @param {DisabledSlot} record */
+export function originOf(record) {
+  const author = authorOf(record);
+  return muted("Disabled", author && [" by ", plain(author)], record.since && ` on ${date(record.since)}`);
 }
 
 /** @param {Pool} pool */

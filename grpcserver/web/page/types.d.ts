@@ -22,6 +22,7 @@ interface Holder extends Party {
   value?: string;
   value_base64?: string;
   lease_seconds?: number;
+  limit_seconds?: number;
   revoked?: boolean;
   kept?: boolean;
   expired?: boolean;
@@ -46,6 +47,17 @@ interface Obstacle {
   delay_seconds?: number;
   missing_slots?: number;
   missing_slots_ahead?: number;
+  shortage?: Shortage;
+}
+
+interface Shortage {
+  selector?: string;
+  slots_below?: number;
+  needed: number;
+  in_service: number;
+  waiters: number;
+  disabled: number[];
+  disabled_names: string[];
 }
 
 interface LockState {
@@ -72,6 +84,8 @@ interface Pool {
   exclusive?: boolean;
   blocked?: boolean;
   missing_slots?: number;
+  shortages?: Shortage[];
+  unlisted_shortages?: number;
   disabled: DisabledSlot[];
   named?: boolean;
   /** Only in the list of pools. */
@@ -177,6 +191,7 @@ interface Overview {
     full_pools: number;
     blocked_pools?: number;
     stuck?: number;
+    disabled_slots?: number;
   };
   contended: LockState[];
   /** An older leader sends neither this nor the stuck holds. */
@@ -184,6 +199,7 @@ interface Overview {
   stuck?: { lock: string; holder: Holder }[];
   full_pools: Pool[];
   blocked_pools?: Pool[];
+  pools_with_disabled?: Pool[];
   deadlock?: { cycle: BlockedWait[]; doubt?: string; ends_in_seconds?: number; partial?: boolean };
   losses: (EndedHold & { age_seconds: number })[];
   partial?: boolean;
@@ -221,6 +237,8 @@ interface Column<T> {
   short?: boolean;
   /** A list leaves the column out while all its cells are empty. */
   optional?: boolean;
+  /** The class of its cells. */
+  kind?: string;
 }
 
 interface Rows<T> {
@@ -250,6 +268,8 @@ interface Action {
   /** The text of the confirming button. */
   verb: string;
   dangerous?: boolean;
+  /** What to act on. It comes before the effect, and its values are among those of the fields. */
+  choices?: Content;
   fields: Content;
   /** Says who is affected. It is called again whenever a field changes. */
   effect(values: Record<string, string>): Content;

@@ -1,5 +1,6 @@
 // Small elements that several views use.
 
+import { sortName } from "./arrange.js";
 import { el } from "./dom.js";
 import { date, duration } from "./format.js";
 
@@ -54,9 +55,20 @@ export const commaList = (items, total = items.length) => [
   total > items.length && ` and ${(total - items.length).toLocaleString()} more`,
 ];
 
+/** @type {(column: Column<unknown>, sort: string, sample: unknown, choose: (sort: string) => void) => Content} */
+export function columnHead(column, sort, sample, choose) {
+  if (!column.order || !sample) return el("th", { scope: "col" }, column.title);
+  const up = sortName(column);
+  const down = `-${up}`;
+  const cycle = typeof column.order(sample) === "number" ? [down, up, ""] : [up, down, ""];
+  const onclick = () => choose(cycle[(cycle.indexOf(sort) + 1) % cycle.length]);
+  const direction = (sort === up && "ascending") || (sort === down && "descending");
+  return el("th.sortable", { scope: "col", "aria-sort": direction }, el("button", { onclick }, column.title));
+}
+
 /** @type {<T>(columns: Column<T>[], item: T) => Content} */
 export const cells = (columns, item) =>
-  columns.map((c) => el(c.short ? "td.short" : "td", { "data-title": c.title }, c.show(item)));
+  columns.map((c) => el(`td.${c.short ? "short" : ""}.${c.kind ?? ""}`, { "data-title": c.title }, c.show(item)));
 
 /** @type {<T>(columns: Column<T>[], items: T[]) => Column<T>[]} */
 export const usedColumns = (columns, items) => columns.filter((column) => !column.optional || items.some(column.show));
