@@ -31,6 +31,7 @@ var (
 	inPool  = []client.LockOption{client.Pool()}
 	android = []client.LockOption{client.Select("os=android")}
 	ios     = []client.LockOption{client.Select("os=ios")}
+	recent  = []client.LockOption{client.Select("version>=13")}
 	shared  = []client.LockOption{client.Shared()}
 )
 
@@ -42,6 +43,7 @@ var jobs = []job{
 	{lock: "deploy/api", label: "deploy runner-20 " + build, workers: 1, work: time.Minute},
 	{lock: "ci/phones", label: "ui-test-{run} lab-{worker}", workers: 2, work: 8 * time.Second, options: android},
 	{lock: "ci/phones", label: "ios-test-{run} mac-{worker}", workers: 2, work: 8 * time.Second, options: ios},
+	{lock: "lab/devices", label: "app-test " + build, workers: 8, work: time.Minute, options: recent},
 	{lock: "billing/tariffs", label: "invoicer app-{worker}", workers: 3, work: time.Minute, options: shared},
 	{lock: "billing/shard-{worker}", label: "ledger app-{worker}", workers: 4, work: day},
 	{
@@ -56,8 +58,9 @@ var runs atomic.Int64
 func startJobs(ctx context.Context, c *client.Client) error {
 	_, errGPUs := c.ApplyInventory(ctx, "ml/gpus", gpus())
 	_, errPhones := c.ApplyInventory(ctx, "ci/phones", phones)
+	_, errLab := c.ApplyInventory(ctx, "lab/devices", devices())
 	_, errSlot := c.DisableSlot(ctx, "ml/gpus", 5, "ECC errors", client.PoolBy("gpu-check"))
-	if err := errors.Join(errGPUs, errPhones, errSlot); err != nil {
+	if err := errors.Join(errGPUs, errPhones, errLab, errSlot); err != nil {
 		return err
 	}
 	for _, j := range jobs {
