@@ -24,10 +24,13 @@ type actor struct {
 	session, instance uint64
 	previous          uint64 // the session that it had when its process crashed
 	opening           bool
+
+	forgotten []*hold // the holds that it has not unlocked (Op.Forget), in this process
 }
 
 func (a *actor) start() {
 	a.previous, a.session, a.opening = a.session, 0, false
+	a.forgotten = nil
 	a.client.Later(a.script.Start, a.step)
 }
 

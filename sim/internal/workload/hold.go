@@ -180,6 +180,7 @@ func (h *hold) endWork() {
 	}
 	if h.op.Forget {
 		h.endGuard()
+		h.actor.forgotten = append(h.actor.forgotten, h)
 		h.actor.finish(h.op)
 		return
 	}

@@ -84,10 +84,25 @@ func (w *Workload) Release(h observe.Hold, held bool) {
 		return
 	}
 	c := app.client
-	c.Later(time.Millisecond, func() {
-		id := c.Engine.Unlock(c.LocalTime(), 0, h.Session, h.Lock, h.Token)
-		c.Track(id, observe.Call{Session: h.Session, Request: releaseRequest(h.Lock, h.Token, 0)}, ignoreResult)
-	})
+	for range max(1, forgetfulUsers(app.actors, h)) {
+		c.Later(time.Millisecond, func() {
+			id := c.Engine.Unlock(c.LocalTime(), 0, h.Session, h.Lock, h.Token)
+			c.Track(id, observe.Call{Session: h.Session, Request: releaseRequest(h.Lock, h.Token, 0)}, ignoreResult)
+		})
+	}
+}
+
+// forgetfulUsers counts the users of a hold that have left without unlocking it. A reentrant hold needs
+// an unlock for each.
+func forgetfulUsers(actors []*actor, h observe.Hold) (n int) {
+	for _, a := range actors {
+		for _, left := range a.forgotten {
+			if left.session == h.Session && left.token() == h.Token {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // Contend makes each actor that has a session ask for one of two locks.
