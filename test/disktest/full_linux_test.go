@@ -245,3 +245,30 @@ func TestStartOnAFullDisk(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Recovery frees the log's reserve, so the server must get that far without a block for its process ID.
+func TestRestartWithoutRoomForTheProcessID(t *testing.T) {
+	disk := mountDisk(t, 512)
+	data := filepath.Join(disk, "data")
+	serve := func() *rig.Server {
+		s, err := rig.StartServer(serverPath(t), data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { s.Kill() })
+		if _, err := s.Ready(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	s := serve()
+	for spares := []string(nil); len(spares) == 0 && !s.Ended(); time.Sleep(10 * time.Millisecond) {
+		spares, _ = filepath.Glob(filepath.Join(data, "spare-*"))
+	}
+	s.Kill()
+	if err := os.Truncate(filepath.Join(data, "LOCK"), 0); err != nil {
+		t.Fatal(err)
+	}
+	fill(t, disk, 0)
+	serve()
+}

@@ -20,8 +20,9 @@ func Lock(dir string) (unlock func() error, err error) {
 	if err := lockFile(f, true); err != nil {
 		return nil, errors.Join(lockError(f, dir, err), f.Close())
 	}
-	// The process ID appears in the error above. Scripts also use it to stop the server.
-	if err := errors.Join(f.Truncate(0), writePID(f)); err != nil {
+	// The process ID appears in the error above. Scripts also use it to stop the server. A full disk
+	// must not prevent the start, because only recovery frees the space that the log has reserved.
+	if err := writePID(f); err != nil && !IsOutOfSpace(err) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return unlocker(f), nil
@@ -56,10 +57,19 @@ func lockError(f *os.File, dir string, err error) error {
 		return fmt.Errorf("osfs: lock %s: %w", f.Name(), err)
 	}
 	owner, _ := io.ReadAll(io.LimitReader(f, 64))
-	return fmt.Errorf("%w: %s is held by process %s", ErrLocked, dir, strings.TrimSpace(string(owner)))
+	pid := strings.TrimSpace(string(owner))
+	if pid == "" {
+		return fmt.Errorf("%w: %s is held by another process", ErrLocked, dir)
+	}
+	return fmt.Errorf("%w: %s is held by process %s", ErrLocked, dir, pid)
 }
 
+// writePID overwrites the previous ID, which on most file systems needs no new block. If that fails, it
+// empties the file, so that no script signals the process that has the previous ID now.
 func writePID(f *os.File) error {
-	_, err := f.WriteAt([]byte(fmt.Sprintf("%d\n", os.Getpid())), 0)
-	return err
+	pid := fmt.Sprintf("%d\n", os.Getpid())
+	if _, err := f.WriteAt([]byte(pid), 0); err != nil {
+		return errors.Join(err, f.Truncate(0))
+	}
+	return f.Truncate(int64(len(pid)))
 }
