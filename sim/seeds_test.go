@@ -93,7 +93,9 @@ func TestShortLogs(t *testing.T) {
 	if testing.Short() {
 		seeds.Last = seeds.First + 17
 	}
-	batch(t, seeds)
+	if total := batch(t, seeds); total.Counts["recovery from a reused segment"] == 0 {
+		t.Errorf("in seeds %v, no server recovers from a reused segment", seeds)
+	}
 }
 
 func TestNamedSlots(t *testing.T) {

@@ -16,12 +16,15 @@ const maxDiscardStep = 2 << 20
 
 // retire gives an obsolete file a temporary name, which it returns. If the disk is too full for the
 // rename, retire removes the file at once and returns "".
-func (s *Store) retire(name string) (retired string, err error) {
-	err = s.fs.Rename(name, name+temporary)
+func (s *Store) retire(name string) (retired string, err error) { return s.retireAs(name, name) }
+
+// retireAs is retire with the temporary name that belongs to another name.
+func (s *Store) retireAs(name, as string) (retired string, err error) {
+	err = s.fs.Rename(name, as+temporary)
 	if errors.Is(err, vfs.ErrNoSpace) {
 		return "", s.fs.Remove(name)
 	}
-	return name + temporary, err
+	return as + temporary, err
 }
 
 // Discard removes, in steps, the files whose names Cut returned. The call is optional, because Open

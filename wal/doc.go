@@ -2,8 +2,8 @@
 // of data files.
 //
 //	 log goroutine                file goroutine
-//	Append, Cut, Seal       BeginSnapshot, WriteSnapshot,  WriteFile,      PrepareSegment
-//	      |                 FinishSnapshot, Discard        SyncFiles            |
+//	Append, Cut, Seal       BeginSnapshot, WriteSnapshot,  WriteFile,      PrepareSegment,
+//	      |                 FinishSnapshot, Discard        SyncFiles       Recycle
 //	      |                         |                         |                 |
 //	      v                         v                         v                 v
 //	segment-1 segment-2 ...    snapshot-<index>          files/<id>,        next.tmp
@@ -44,12 +44,12 @@
 //
 // # The log
 //
-// A segment is a zero-filled file with a header in its first sector. The header holds the owner's
+// A segment is a preallocated file with a header in its first sector. The header holds the owner's
 // identity, the segment's number and salt, and Raft's hard state at the start of the segment. Each
 // batch is one frame. A frame starts on a sector boundary (vfs.SectorSize, the unit that a power
 // failure may corrupt), so writing it never touches a sector that is already durable. Its CRC
 // covers the segment, offset and length, so a frame is valid only in its own place. A segment gets
-// its final name only after its header and zeros are durable, so an invalid header always means
+// its final name only after its header and the rest are durable, so an invalid header always means
 // corruption, never a crash. Segment numbers are not reused.
 //
 // The file goroutine preallocates the next segment under a temporary name, syncing each part. When
@@ -60,6 +60,10 @@
 // While space is ample and entries are small, segments are short (Options.ShortBytes), so that Open
 // has little to read and copy. Reserve files then hold the rest of the space of two full-size
 // segments. They become the next segments when the disk fills (short.go).
+//
+// A new segment is filled with zeros. In steady work with small entries, the log instead reuses the
+// short segments that it has dropped. Their old frames are stale: they are invalid under the new salt,
+// and recovery treats them like zeros (reuse.go).
 //
 // Frames are stored in the order in which their batches were appended. After a leader change,
 // entries replace earlier entries with the same index, so a reader must add them one by one, as
@@ -76,6 +80,8 @@
 //	[header|valid|valid|000000000000000000]   clean end
 //	[header|valid|valid|INVALID|0000000000]   torn write: the log ends after the second frame
 //	[header|valid|valid|INVALID|valid|0000]   corruption: Open returns a *DamageError
+//
+// In a reused segment, stale frames take the place of those zeros.
 //
 // Open takes these steps:
 //
@@ -172,7 +178,7 @@
 // PrepareSegment allocates files and writes zeros under temporary names, and syncs each part.
 //   - At any point: Open removes the files. Nothing refers to them.
 //
-// Starting the next segment writes zeros (unless preallocated) and the header under a temporary
+// Starting the next segment writes zeros (unless preallocated or reused) and the header under a temporary
 // name, syncs, renames and syncs the directory. It then writes an end marker to the old segment and
 // syncs that.
 //   - Before the rename is durable: the old segment is the last, and the temporary file is removed.
@@ -185,6 +191,8 @@
 //   - During Cut: any of the segments may reappear, intact. Segments below a gap are removed if the
 //     snapshot covers them, which the caller has ensured.
 //   - During Discard: Open removes the rest.
+//   - After Recycle: Open removes the files that were kept. Their temporary names are durable before
+//     a new header is written, so a torn header never has a segment's name.
 //
 // A snapshot is written in parts under a temporary name, with periodic syncs and the header last.
 // FinishSnapshot syncs, renames and syncs the directory. It then removes the previous snapshot in

@@ -94,10 +94,10 @@ const identitySize = 24
 //	+-------+-------+-------+--------+--------+--------+---------------+--------+
 //	| magic |version|  CRC  | number | first  |  salt  | cluster id 16 | member |
 //	+-------+-------+-------+--------+--------+--------+---------------+--------+
-//	 64     72        80         88        96     104    112      120        512
-//	+------+---------+----------+---------+------+------+--------+----------+
-//	| size | prevEnd |last index|last term| term | vote | commit |  zeros   |
-//	+------+---------+----------+---------+------+------+--------+----------+
+//	 64     72        80         88        96     104    112      120      128     512
+//	+------+---------+----------+---------+------+------+--------+--------+-------+
+//	| size | prevEnd |last index|last term| term | vote | commit | reuses | zeros |
+//	+------+---------+----------+---------+------+------+--------+--------+-------+
 //
 // In every version the CRC covers these 512 bytes, so an older program can recognize a newer
 // segment. In version 1 the first frame starts at offset 512.
@@ -116,6 +116,9 @@ type segmentHeader struct {
 	// The state of the log at the start of the segment.
 	lastIndex, lastTerm uint64
 	hard                hardState
+	// reuses is the segment whose stale frames follow this one's, or 0. It only keeps them from
+	// counting as a torn write, so a program that ignores it recovers the same log.
+	reuses uint64
 }
 
 const segmentHeaderSize = 512
@@ -152,6 +155,7 @@ func (h *segmentHeader) encode() []byte {
 	le.PutUint64(b[80:], h.lastIndex)
 	le.PutUint64(b[88:], h.lastTerm)
 	h.hard.put(b[96:])
+	le.PutUint64(b[120:], h.reuses)
 	putHeaderCRC(b[:segmentHeaderSize])
 	return b
 }
@@ -171,6 +175,7 @@ func decodeSegmentHeader(name string, number uint64, id Identity, b []byte) (seg
 		number:  le.Uint64(b[16:]), first: le.Uint64(b[24:]), salt: le.Uint64(b[32:]),
 		id: getIdentity(b[40:]), size: int64(le.Uint64(b[64:])), prevEnd: int64(le.Uint64(b[72:])),
 		lastIndex: le.Uint64(b[80:]), lastTerm: le.Uint64(b[88:]), hard: getHardState(b[96:]),
+		reuses: le.Uint64(b[120:]),
 	}
 	switch {
 	case h.id != id:
@@ -245,9 +250,9 @@ type frame struct {
 // offset is invalid. The two copies of a batch that was written twice count as one frame, which is
 // valid if either copy is.
 //
-// The search stops at limit. That is end, or the end of the file's nonzero bytes if end is negative.
-// limit is meaningful only if no frame was found.
-func (h *segmentHeader) nextFrame(w *window, offset, end int64) (f frame, ok bool, limit int64) {
+// The search stops at end, or after the last written byte if end is negative. If it finds no frame,
+// torn is the length of what it has searched, without stale frames.
+func (h *segmentHeader) nextFrame(w *window, offset, end int64) (f frame, ok bool, torn int64) {
 	f, ok = h.frameAt(w, offset)
 	if ok && f.kind != frameSecond {
 		if f.kind == frameFirst {
@@ -255,9 +260,9 @@ func (h *segmentHeader) nextFrame(w *window, offset, end int64) (f frame, ok boo
 		}
 		return f, true, 0
 	}
-	limit = end
+	limit, stale := end, int64(0)
 	if end < 0 {
-		limit = w.nonzeroEnd(offset)
+		limit, stale = h.writtenEnd(w, offset)
 	}
 	// An invalid frame's length cannot be trusted, so try every later sector.
 	for at := offset + h.sector(); at < limit; at += h.sector() {
@@ -268,10 +273,10 @@ func (h *segmentHeader) nextFrame(w *window, offset, end int64) (f frame, ok boo
 		// Ignore a second copy whose first copy would start before offset. It is left over from a
 		// batch that failed with ErrFull, and a later batch has overwritten the first copy.
 		if ok && f.offset >= offset {
-			return f, true, limit
+			return f, true, 0
 		}
 	}
-	return frame{}, false, limit
+	return frame{}, false, limit - offset - stale
 }
 
 // frameAt returns the frame at offset, if it is valid: it has the magic, fits in the file, and

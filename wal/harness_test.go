@@ -234,6 +234,9 @@ func (w *world) save() error {
 	if err != nil || w.rng.IntN(4) == 0 {
 		return err // Open will remove them
 	}
+	if aside, err = w.store.Recycle(aside); err != nil {
+		return err
+	}
 	return w.store.Discard(aside)
 }
 

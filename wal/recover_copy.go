@@ -87,7 +87,8 @@ func (r *recovery) copyLastFrame() (activeSegment, error) {
 	f, err := r.fs.Open(segmentName(r.dir, old.number))
 	if err == nil {
 		closed := activeSegment{file: f, header: old, end: header.prevEnd}
-		err = errors.Join(closed.writeEndMarker(), f.Close())
+		_, err = closed.writeEndMarker()
+		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
 		return activeSegment{}, errors.Join(err, active.file.Close())
@@ -99,7 +100,7 @@ func (r *recovery) copyLastFrame() (activeSegment, error) {
 // frames from an offset on. It completes the header. It adds room for more frames, but only up to the
 // size of a short segment, or each restart would lengthen the copy.
 func (r *recovery) copyFrames(header segmentHeader, from, minSize, room int64) (activeSegment, error) {
-	header.number = r.lastSegment().number + 1
+	header.number, header.reuses = r.lastSegment().number+1, 0
 	header.version, header.salt = formatSegment.version, saltOf(header.id, header.number)
 	need := int64(2 * sectorSize) // for the header and the end marker
 	err := r.pack(from, func(b []byte) error { need += roundUp(int64(len(b))); return nil })

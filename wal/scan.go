@@ -43,7 +43,7 @@ func (h *segmentHeader) scan(
 	}
 	closed := end >= 0
 	for !closed || s.end < end {
-		f, found, limit := h.nextFrame(w, s.end, end)
+		f, found, torn := h.nextFrame(w, s.end, end)
 		if w.err != nil {
 			break
 		}
@@ -52,8 +52,8 @@ func (h *segmentHeader) scan(
 			break // corruption, reported below
 		}
 		if !found {
-			// The log ends here. Any nonzero bytes that remain are a torn write.
-			s.torn = limit - s.end
+			// The log ends here. Any bytes that were written after it are a torn write.
+			s.torn = torn
 			return s, nil
 		}
 		if skippedInvalid {

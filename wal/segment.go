@@ -19,15 +19,21 @@ type segmentLog struct {
 	buffer              []byte // reused for each frame
 }
 
-// activeSegment is the segment that receives new frames. [end, size) holds durable zeros, so a write
-// there needs no disk space. If the zeros were written, it does not change the block map either.
+// activeSegment is the segment that receives new frames. [end, size) holds durable zeros or stale
+// frames, so a write there needs no disk space. If those were written, it does not change the block
+// map either.
 type activeSegment struct {
 	file   vfs.File
 	header segmentHeader
 	end    int64
+	// reusable: it is a short segment of this run, and each frame so far took one sector (reuse.go).
+	reusable bool
 }
 
-type closedSegment struct{ number, lastIndex uint64 }
+type closedSegment struct {
+	number, lastIndex uint64
+	reusable          bool
+}
 
 // Append makes a batch durable with one sync. An empty batch writes a sync marker: recovery can tell
 // a corrupt batch from a torn one only if a valid frame follows it.
@@ -138,6 +144,9 @@ func (s *Store) writeFrame(b []byte, kind byte) error {
 		panic(broken("a frame of %d bytes is to be written at %d of a segment that has %d",
 			need, end, l.active.header.size))
 	}
+	if length > sectorSize { // even if the write fails, some of it may stay
+		l.active.reusable = false
+	}
 	b = finishFrame(b, kind, l.active.header.salt, l.active.end)
 	if kind == frameFirst {
 		first := len(b)
@@ -183,23 +192,25 @@ func (s *Store) rotate(need int64) error {
 	}
 	l.closed = append(l.closed, closedSegment{number: old.header.number, lastIndex: l.lastIndex})
 	s.short.segmentClosed(old.end-sectorSize, int64(l.lastIndex)-int64(old.header.lastIndex))
-	l.active = activeSegment{file: f, header: header, end: sectorSize}
+	l.active = activeSegment{file: f, header: header, end: sectorSize, reusable: header.size == s.short.opt.ShortBytes}
 	s.updateRoom()
-	return withName(segmentName(s.dir, old.header.number), errors.Join(old.writeEndMarker(), old.file.Close()))
+	marked, err := old.writeEndMarker()
+	l.closed[len(l.closed)-1].reusable = old.reusable && old.fillsItsFile() && marked
+	return withName(segmentName(s.dir, old.header.number), errors.Join(err, old.file.Close()))
 }
 
 // writeEndMarker records that the segment's successor is durable. The marker only helps to detect a
 // missing successor, so it is left out on a full disk.
-func (a activeSegment) writeEndMarker() error {
+func (a activeSegment) writeEndMarker() (marked bool, err error) {
 	marker := finishFrame(make([]byte, frameHeaderSize), frameEnd, a.header.salt, a.end)
-	err := a.file.WriteSynced(marker, a.end)
+	err = a.file.WriteSynced(marker, a.end)
 	if errors.Is(err, vfs.ErrNoSpace) {
-		return nil
+		return false, nil
 	}
-	return err
+	return err == nil, err
 }
 
-// createSegment writes a header to a zero-filled file and publishes it as the next segment. It uses
+// createSegment writes a header to a preallocated file and publishes it as the next segment. It uses
 // the file from PrepareSegment, unless that is not ready or too small. After ErrFull the log is
 // unchanged.
 func (s *Store) createSegment(number uint64, need int64) (vfs.File, segmentHeader, error) {
@@ -219,7 +230,7 @@ func (s *Store) createSegment(number uint64, need int64) (vfs.File, segmentHeade
 	size, err := s.restoreHeadroom(next, 2*sectorSize+need)
 	header := segmentHeader{
 		version: formatSegment.version, number: number, first: number,
-		salt: saltOf(s.id, number), id: s.id, size: size,
+		salt: saltOf(s.id, number), id: s.id, size: size, reuses: next.reuses,
 		prevEnd: l.active.end, lastIndex: l.lastIndex, lastTerm: l.lastTerm, hard: l.hard,
 	}
 	if err == nil {
@@ -274,7 +285,8 @@ func (s *Store) NextCut() (index uint64, ok bool) {
 }
 
 // Cut compacts the log: it drops the closed segments that end at or before index, which a durable
-// snapshot must cover. It gives their files temporary names, and returns those for Discard.
+// snapshot must cover. It gives their files temporary names, and returns those for Recycle and
+// Discard. The new names are durable by then, so no crash can bring back a segment that is being reused.
 //
 // A segment that ends after index stays even if those entries have since been replaced. The next
 // segment's header still records that end, and Open rejects a log that begins after the snapshot.
@@ -294,7 +306,7 @@ func (s *Store) Cut(index uint64) (retired []string, err error) {
 		if c.number >= l.active.header.number {
 			panic(broken("segment %d is to be removed, and %d is written to", c.number, l.active.header.number))
 		}
-		name, err := s.retire(segmentName(s.dir, c.number))
+		name, err := s.retireAs(segmentName(s.dir, c.number), c.retiredName(s.dir))
 		if err != nil {
 			return nil, s.fail(err)
 		}

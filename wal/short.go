@@ -31,13 +31,14 @@ type shortSegments struct {
 	dir string
 	opt Options // ShortBytes is 0 if all segments have the full size
 
-	spare      atomic.Pointer[nextSegment]    // filled with zeros
+	spare      atomic.Pointer[nextSegment]    // filled with zeros, or with stale frames (reuse.go)
 	reserve    [2]atomic.Pointer[nextSegment] // taken from the end
 	useReserve atomic.Bool                    // no spare is coming: a reserve file is the next segment
 	largeBytes atomic.Int64                   // the frames in the latest run of segments with large entries
 
-	preparing *nextSegment // the spare that is being filled; file goroutine only
-	names     int          // how many names were used; file goroutine only
+	preparing *nextSegment   // the spare that is being filled; file goroutine only
+	used      []*nextSegment // dropped segments, which become the next spares; file goroutine only
+	names     int            // how many names were used; file goroutine only
 }
 
 const (
@@ -123,8 +124,14 @@ func cannotAllocate(err error) bool {
 
 var errNoAllocate = errors.New("wal: short segments are not in use")
 
-// requireAmple returns ErrFull unless the disk is far from full after the whole reserve and so many
-// more bytes. The margin covers the eighth by which a nearly full disk must recover.
+// ampleBytes returns the free space at which the disk is far from full after the whole reserve and so
+// many more bytes. The margin covers the eighth by which a nearly full disk must recover.
+func (h *shortSegments) ampleBytes(bytes uint64) uint64 {
+	missing := (int64(len(h.reserve)) - h.reserved()) * h.reserveBytes()
+	return bytes + uint64(missing) + headroom(h.opt.SegmentBytes) + min(h.opt.MinFreeBytes, 1<<62)/8*9
+}
+
+// requireAmple returns ErrFull unless ampleBytes and ampleInodes are free.
 func (h *shortSegments) requireAmple(bytes uint64) error {
 	if h.opt.ShortBytes == 0 {
 		return errNoAllocate
@@ -133,9 +140,7 @@ func (h *shortSegments) requireAmple(bytes uint64) error {
 	if err != nil {
 		return err
 	}
-	missing := (int64(len(h.reserve)) - h.reserved()) * h.reserveBytes()
-	need := bytes + uint64(missing) + headroom(h.opt.SegmentBytes) + min(h.opt.MinFreeBytes, 1<<62)/8*9
-	if free < need {
+	if need := h.ampleBytes(bytes); free < need {
 		return errFewBytes("a short segment", free, need)
 	}
 	return requireInodes(h.fs, h.dir, "a short segment", ampleInodes)
@@ -190,7 +195,7 @@ func (h *shortSegments) probe() error {
 // full-size one. expected is the value of Store.Expect.
 func (h *shortSegments) prepare(activeBytes int64, expected uint64) (provided bool, err error) {
 	if h.preparing == nil {
-		err = h.beginSpare(activeBytes, expected)
+		provided, err = h.beginSpare(activeBytes, expected)
 	}
 	if h.preparing != nil {
 		provided, err = true, h.fillSpare()
@@ -202,24 +207,28 @@ func (h *shortSegments) prepare(activeBytes int64, expected uint64) (provided bo
 	return provided, err
 }
 
-// beginSpare adjusts the reserve, and allocates a spare unless the entries are large.
-func (h *shortSegments) beginSpare(activeBytes int64, expected uint64) error {
+// beginSpare adjusts the reserve. Unless the entries are large, it then offers a used file as the
+// spare, or else allocates one.
+func (h *shortSegments) beginSpare(activeBytes int64, expected uint64) (offered bool, err error) {
 	h.useReserve.Store(false)
 	// A spare is left over only if large batches have taken the reserve ahead of it.
 	if err := h.remove(h.spare.Swap(nil)); err != nil {
-		return err
+		return false, err
 	}
 	if err := errors.Join(h.forgetIfLost(&h.reserve[0]), h.forgetIfLost(&h.reserve[1])); err != nil {
-		return err
+		return false, err
 	}
-	if err := h.requireAmple(uint64(h.opt.ShortBytes) + expected); err != nil {
-		return err
+	if err := h.requireAmpleForSpare(expected); err != nil {
+		return false, err
 	}
-	err := h.resizeReserve(h.wantedReserve(activeBytes))
-	if err == nil && !h.entriesAreLarge() {
-		h.preparing, err = h.allocate(h.newName(sparePrefix), h.opt.ShortBytes)
+	if err := h.resizeReserve(h.wantedReserve(activeBytes)); err != nil || h.entriesAreLarge() {
+		return false, err
 	}
-	return err
+	if offered, err := h.offerUsed(); offered || err != nil {
+		return offered, err
+	}
+	h.preparing, err = h.allocate(h.newName(sparePrefix), h.opt.ShortBytes)
+	return false, err
 }
 
 // resizeReserve allocates or removes reserve files. It syncs nothing, since Open removes them anyway.

@@ -33,7 +33,8 @@ type Space struct {
 	FileBytes uint64
 }
 
-// Space returns the remaining disk space. Only the file goroutine may call it.
+// Space returns the remaining disk space. If that is short, it first frees the files that Recycle has
+// kept. Only the file goroutine may call it.
 func (s *Store) Space() (Space, error) {
 	s.files.unchecked = 0
 	free, err := s.fs.Free(s.dir)
@@ -43,6 +44,12 @@ func (s *Store) Space() (Space, error) {
 	inodes, err := vfs.FreeInodes(s.fs, s.dir)
 	if err != nil {
 		return Space{}, err
+	}
+	if s.short.keepsSpaceThatIsShort(free, inodes, s.expected.Load()) {
+		if err := s.short.freeUsed(); err != nil {
+			return Space{}, s.fail(err)
+		}
+		return s.Space()
 	}
 	found := Space{Free: free, Inodes: inodes, Files: len(s.files.state), FileBytes: s.files.bytes}
 	found.Log, found.Ready = s.Room()
@@ -67,12 +74,13 @@ func (s *Store) Room() (log int64, ready bool) {
 	return log, s.short.ready()
 }
 
-// nextSegment is a preallocated, zero-filled file. The file goroutine passes one
+// nextSegment is a preallocated file. The file goroutine passes one
 // to the log goroutine through Store.next or shortSegments.
 type nextSegment struct {
 	name         string // without the suffix of temporary files
 	file         vfs.File
 	filled, size int64
+	reuses       uint64 // the segment whose stale frames fill the file, or 0 for zeros
 
 	owesHeadroom atomic.Bool // data files have used the headroom
 	taken        atomic.Bool // the log goroutine is making it the active segment
@@ -164,8 +172,8 @@ func (n *nextSegment) fillPart() error {
 	return withName(n.name+temporary, err)
 }
 
-// zeros is shared and read-only. Every byte of the log is first written as zero, so allocating these
-// buffers would cause most of the garbage of a log with small batches.
+// zeros is shared and read-only. Every new segment is first written as zeros, so allocating these
+// buffers would cause much of the log's garbage.
 var zeros [1 << 20]byte
 
 // writeZeros fills [from, to) with zeros. In a file that is sparse or only allocated, each append

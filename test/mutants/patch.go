@@ -61,6 +61,9 @@ func (q quote) isIn(text string) bool {
 // changing stands for groups whose members come and go: their seeds lie between those of three and of five servers.
 const changing = 4
 
+// shortLogs stands for the seeds whose logs have short segments, and reuse them: "Servers: short-logs".
+const shortLogs = 8
+
 // namedSlots stands for the seeds whose pools have inventories: "Servers: named-slots".
 const namedSlots = 9
 
@@ -153,8 +156,10 @@ func (m *mutant) parseHeader(header string) error {
 		m.servers = changing
 	case "named-slots":
 		m.servers = namedSlots
+	case "short-logs":
+		m.servers = shortLogs
 	default:
-		return fmt.Errorf("servers %q: want 3, 5, changing or named-slots", servers)
+		return fmt.Errorf("servers %q: want 3, 5, changing, short-logs or named-slots", servers)
 	}
 	if test, ok := strings.CutPrefix(killers, "test "); ok {
 		pkg, name, ok := strings.Cut(test, " ")

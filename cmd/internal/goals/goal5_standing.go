@@ -3,8 +3,10 @@ package goals
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
@@ -185,16 +187,33 @@ func tearTail(dir string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	used := len(bytes.TrimRight(image, "\x00"))
-	end := (used + logSector - 1) / logSector * logSector
-	begin := end - logSector
-	for begin > 0 && string(image[begin:begin+len(frameMagic)]) != frameMagic {
-		begin -= logSector
-	}
+	begin, end := lastFrame(image)
 	if begin == 0 || end+logSector > len(image) {
 		return 0, fmt.Errorf("%s: the segment has no record, or no space after the last record", name)
 	}
-	torn := bytes.TrimRight(image[begin:min(begin+logSector/2, used)], "\x00")
-	_, err = f.WriteAt(torn, int64(end))
+	torn := bytes.TrimRight(image[begin:begin+logSector/2], "\x00")
+	sector := make([]byte, logSector) // it may have held a stale frame
+	copy(sector, torn)
+	_, err = f.WriteAt(sector, int64(end))
 	return int64(len(torn)), errors.Join(err, f.Sync())
+}
+
+// lastFrame returns the extent of a segment's last valid frame, or 0 as its beginning. A reused segment
+// has stale frames after that one, whose checksums do not fit its salt.
+func lastFrame(segment []byte) (begin, end int) {
+	const saltAt, checksumAt, lengthAt, headerBytes = 32, 4, 8, 16
+	le, table := binary.LittleEndian, crc32.MakeTable(crc32.Castagnoli)
+	for end = logSector; end < len(segment) && bytes.HasPrefix(segment[end:], []byte(frameMagic)); {
+		frame := segment[end:]
+		length := headerBytes + int(le.Uint32(frame[lengthAt:]))
+		if length > len(frame) {
+			break
+		}
+		place := le.AppendUint64(bytes.Clone(segment[saltAt:saltAt+8]), uint64(end))
+		if crc32.Checksum(append(place, frame[lengthAt:length]...), table) != le.Uint32(frame[checksumAt:]) {
+			break
+		}
+		begin, end = end, end+(length+logSector-1)/logSector*logSector
+	}
+	return begin, end
 }

@@ -63,7 +63,11 @@ func (t *Task) Writes() bool {
 // Run performs the task. It blocks for as long as the disk takes.
 func (t *Task) Run(s *wal.Store) Result {
 	res := Result{Done: t.jobs, FreedSpace: len(t.obsolete) > 0}
-	res.Err = s.Discard(t.obsolete)
+	unused, err := s.Recycle(t.obsolete)
+	if err == nil {
+		err = s.Discard(unused)
+	}
+	res.Err = err
 	if res.Err != nil {
 		res.Done = nil
 		return res

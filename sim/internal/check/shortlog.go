@@ -19,13 +19,18 @@ type shortLogChecker struct {
 	*Suite
 	largestSnapshot int64
 	lackingFor      map[int]time.Duration // by server: how long it has been idle without its whole reserve
+	diedWriting     map[int]bool          // by server: its last process ended during a write to the log
 }
 
 func watchShortLogs(s *Suite) {
 	if !s.Config.BoundedLog {
 		return
 	}
-	c := &shortLogChecker{Suite: s, lackingFor: map[int]time.Duration{}}
+	c := &shortLogChecker{Suite: s, lackingFor: map[int]time.Duration{}, diedWriting: map[int]bool{}}
+	s.On.ServerExiting.Subscribe(func(e observe.Exit) {
+		c.diedWriting[e.Server.ID()] = e.Server.DiskState().WritingLog
+	})
+	s.On.Recovered.Subscribe(c.checkTornBytes)
 	s.pollDuringFaults(func() {
 		for _, server := range s.Servers {
 			if disk := server.DiskState(); server.Up() && !disk.WritingLog && !disk.WritingFiles {
@@ -35,19 +40,30 @@ func watchShortLogs(s *Suite) {
 	})
 }
 
+// checkTornBytes requires that the stale frames of a reused segment do not pass for a torn write.
+func (c *shortLogChecker) checkTornBytes(r observe.Recovery) {
+	c.Checked("L5 torn bytes")
+	if torn := r.Report.TornBytes; torn > 0 && !c.diedWriting[r.Server.ID()] {
+		c.Fail("L5", "server %d reports %d torn bytes, but was not writing when it ended", r.Server.ID(), torn)
+	}
+}
+
 func (c *shortLogChecker) check(server observe.Server) {
-	var segments, preallocated int64
+	var segments, preallocated, used int64
 	for _, name := range server.FileNames(observe.DataDir) {
 		size := server.FileSize(observe.DataDir + "/" + name)
 		switch {
 		case strings.HasPrefix(name, "snapshot-"):
 			c.largestSnapshot = max(c.largestSnapshot, size)
+		case strings.HasPrefix(name, "used-"):
+			used = size // one of them may be the spare, and the others are no reserve
 		case strings.HasSuffix(name, ".tmp"):
 			preallocated += size
 		case strings.HasPrefix(name, "segment-"):
 			segments += size
 		}
 	}
+	preallocated += used
 	c.Checked("L5 short log")
 	// A member misses the checkpoint at which it restarts, so it may keep several intervals.
 	interval := max(c.Config.ShortBytes, logPerSnapshot*c.largestSnapshot)

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 	"path"
 	"slices"
 	"strings"
@@ -18,6 +19,8 @@ import (
 // The layout of package wal's files. It is restated here, so that a bug there cannot hide itself.
 const (
 	sectorSize     = 512 // also the size of a segment's header
+	saltAt         = 32  // the offset in that header
+	reusesAt       = 120 // likewise, of the segment whose stale frames the file has
 	frameAlignment = 4096
 	frameHeadSize  = 16       // magic, checksum, payload length and type, of four bytes each
 	checksumTable  = 7 * 4096 // the offset of the blocks' checksums in a sidecar
@@ -47,6 +50,12 @@ type corruption struct {
 
 	repairedAt         time.Duration // or 0
 	recoveriesAtRepair int
+}
+
+// isStale reports whether the corruption has hit a segment that was dropped since. If the file is
+// reused, those bytes are overwritten or lie after the end of the log.
+func (c *corruption) isStale(d *simdisk.Disk) bool {
+	return c.kind == segmentFile && c.Name(d) != c.File
 }
 
 func (c *corruption) block() int64 { return c.Offset / wal.BlockSize }
@@ -221,13 +230,23 @@ func frameAt(segment []byte, offset int64) frame {
 	return frame{offset, offset + frameHeadSize + int64(binary.LittleEndian.Uint32(segment[offset+8:]))}
 }
 
+// belongsTo tells a frame of a segment from a stale one, which an earlier use of the file has left.
+func (f frame) belongsTo(segment []byte) bool {
+	if f.to > int64(len(segment)) {
+		return false
+	}
+	salt := slices.Clone(segment[saltAt : saltAt+8])
+	covered := append(binary.LittleEndian.AppendUint64(salt, uint64(f.from)), segment[f.from+8:f.to]...)
+	return crc32.Checksum(covered, crc32.MakeTable(crc32.Castagnoli)) == binary.LittleEndian.Uint32(segment[f.from+4:])
+}
+
 func (f frame) overlaps(c *corruption) bool { return f.from <= c.Last() && c.Offset < f.to }
 
 func (d *disk) syncedFrames(r *region) (frames []frame) {
 	at := int64(frameAlignment)
 	for at+frameHeadSize <= int64(len(r.contents)) && string(r.contents[at:at+4]) == "DLMF" {
 		f := frameAt(r.contents, at)
-		if !d.server.Disk.Synced(r.file, f.from, f.to) {
+		if !f.belongsTo(r.contents) || !d.server.Disk.Synced(r.file, f.from, f.to) {
 			break
 		}
 		frames = append(frames, f)

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"encoding/binary"
 	"errors"
 	"slices"
 	"strconv"
@@ -21,7 +22,20 @@ func (d *disk) anyCorruption(holds func(*corruption) bool) bool {
 // dataFileOf returns the data file of a sidecar, and any other path unchanged.
 func dataFileOf(name string) string { return strings.TrimSuffix(name, sidecarSuffix) }
 
+// endsInReusedSegment reports whether stale frames follow the end of the log.
+func (d *disk) endsInReusedSegment() bool {
+	files := d.list(segmentFile)
+	if len(files) == 0 {
+		return false
+	}
+	last := d.server.Disk.Bytes(files[len(files)-1])
+	return len(last) >= sectorSize && binary.LittleEndian.Uint64(last[reusesAt:]) != 0
+}
+
 func (d *disk) beforeRecovery() {
+	if d.server.in.Config.ShortBytes > 0 && d.endsInReusedSegment() {
+		d.server.in.Count("recovery from a reused segment")
+	}
 	for _, c := range d.corruptions {
 		if c.Live() && !c.Seen() {
 			// The page cache hides it, and even an interrupted recovery may copy the good bytes elsewhere.
@@ -37,7 +51,7 @@ func (d *disk) recoveryReads(c *corruption) bool {
 	files := d.list(c.kind)
 	i, last := slices.Index(files, c.Name(d.server.Disk)), len(files)-1
 	switch {
-	case i < 0:
+	case i < 0, c.isStale(d.server.Disk):
 		return false
 	case c.kind == snapshotFile:
 		return i == last
@@ -96,7 +110,7 @@ func (d *disk) explains(c *corruption, refusal *wal.DamageError) bool {
 	switch {
 	case c.kind == dataFile || c.kind == sidecarFile:
 		return dataFileOf(refusal.File) == dataFileOf(name)
-	case refusal.File != name:
+	case refusal.File != name, c.isStale(d.server.Disk):
 		return false
 	case c.frame >= 0:
 		return refusal.Offset == c.frame
