@@ -220,6 +220,10 @@
 //     slots hold both, as of the last SyncFiles (see sidecar.go).
 //   - Otherwise: everything past the lengths in the snapshot is written again.
 //
+// StageFile writes in the same way. To discard staged bytes, the store cuts off whole sectors and
+// syncs, and then treats the file as after Open.
+//   - At any point: no snapshot lists the staged bytes, so they are ignored and written again.
+//
 // SyncFiles writes the two slots alternately, one per call, and syncs.
 //   - During the write: the other slot is intact, and no data in place is older than that slot.
 //

@@ -197,7 +197,10 @@ func (s *Store) rewriteTorn(x *fileEnd, o *openFile) error {
 // current end, has durably replaced the old one.
 func (s *Store) adopt(id uint64, o *openFile, st *fileState) error {
 	tail, err := s.readTail(id, o, st)
-	if err != nil {
+	// A discarded download must not make a corrupt block fatal: reads find it, and have it repaired.
+	// Recovery ignores a slot whose copy is corrupt.
+	tolerated := st.discarded && tail != nil
+	if err != nil && !tolerated {
 		return err
 	}
 	if err := s.replaceSidecar(id, st.length, o, st.layout(), crcRun{}, tail); err != nil {

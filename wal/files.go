@@ -19,6 +19,8 @@ type dataFiles struct {
 	maxOpen   int                  // limit on len(open), at least 1
 	early     earlyRemoval
 	unchecked uint64 // bytes that may be written before the free space is read again
+
+	beforeStaging map[uint64]fileState // of the files that have staged bytes (staging.go)
 }
 
 // fileState is the in-memory state of a data file. It must stay small: there may be a million.
@@ -28,6 +30,7 @@ type fileState struct {
 	nextSlot  uint8  // the slot that SyncFiles may overwrite; the other is durable
 	inherited bool   // from an earlier run, and not written since: see adopt
 	version1  bool   // the sidecar has the version 1 layout; implies inherited
+	discarded bool   // inherited from discardStaged, which has not verified the tail
 }
 
 func (st *fileState) layout() *layout {
@@ -49,7 +52,10 @@ func newDataFiles(maxOpen int) dataFiles {
 	if maxOpen <= 0 {
 		maxOpen = DefaultOpenFiles
 	}
-	return dataFiles{state: map[uint64]*fileState{}, open: map[uint64]*openFile{}, maxOpen: maxOpen}
+	return dataFiles{
+		state: map[uint64]*fileState{}, open: map[uint64]*openFile{}, maxOpen: maxOpen,
+		beforeStaging: map[uint64]fileState{},
+	}
 }
 
 // forget drops a file's state, if it has any.
@@ -57,6 +63,7 @@ func (v *dataFiles) forget(id uint64) {
 	if st := v.state[id]; st != nil {
 		v.bytes -= st.length
 		delete(v.state, id)
+		delete(v.beforeStaging, id)
 	}
 }
 
@@ -154,6 +161,7 @@ func (s *Store) writable(id uint64) (*openFile, error) {
 // length, as written in this run or passed to RecoverFile. Bytes below that length are skipped, so a
 // write may be repeated. A file that was neither written nor recovered in this run starts empty.
 // After ErrFull the length is unchanged. Writes to files that RemoveDeleted has removed are skipped.
+// Staged bytes do not count towards the length, and are discarded by a write that extends the file.
 func (s *Store) WriteFile(id, offset uint64, data []byte) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -168,16 +176,21 @@ func (s *Store) writeFile(id, offset uint64, data []byte) error {
 	if s.files.early.covers(id) {
 		return nil
 	}
-	var length uint64
-	if st := s.files.state[id]; st != nil {
-		length = st.length
-		if offset+uint64(len(data)) <= length {
-			return nil
-		}
+	length := s.files.ownLength(id)
+	if s.files.state[id] != nil && offset+uint64(len(data)) <= length {
+		return nil
 	}
 	if offset > length {
 		return fmt.Errorf("%w: write at %d of file %016x, which has %d bytes", ErrUse, offset, id, length)
 	}
+	if err := s.discardStaged(id); err != nil {
+		return err
+	}
+	return s.extendFile(id, length, data[length-offset:])
+}
+
+// extendFile appends data to a file that has length bytes.
+func (s *Store) extendFile(id, length uint64, data []byte) error {
 	o, err := s.writable(id)
 	if err != nil {
 		return err
@@ -186,7 +199,6 @@ func (s *Store) writeFile(id, offset uint64, data []byte) error {
 	if st.length != length {
 		panic(broken("file %016x was opened to be written at %d, and has %d bytes", id, length, st.length))
 	}
-	data = data[length-offset:]
 	if err := s.requireFreeForWrite(len(data)); err != nil {
 		return err
 	}
@@ -276,7 +288,7 @@ func (v *dataFiles) closeHandles() (err error) {
 }
 
 // readTail returns the last, incomplete block. It verifies the block, so that corrupt data is not
-// copied into a slot.
+// copied into a slot. If the block is corrupt, it returns it together with the error.
 func (s *Store) readTail(id uint64, o *openFile, st *fileState) ([]byte, error) {
 	tail := make([]byte, st.length%BlockSize)
 	start := st.length - uint64(len(tail))
@@ -284,7 +296,7 @@ func (s *Store) readTail(id uint64, o *openFile, st *fileState) ([]byte, error) 
 		return nil, err
 	}
 	if blockCRC(id, st.length/BlockSize, tail) != st.crc {
-		return nil, s.fileDamage(id, int64(start), "the last %d bytes differ from what was written", len(tail))
+		return tail, s.fileDamage(id, int64(start), "the last %d bytes differ from what was written", len(tail))
 	}
 	return tail, nil
 }
