@@ -9,6 +9,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/transport"
+	"dlm/internal/memberid"
 	"dlm/internal/testhook"
 	"dlm/replica"
 	"dlm/replica/admission"
@@ -137,5 +138,8 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 
 		Observe: s.observe, ObserveDispute: s.warnDispute, ObserveRepair: s.logRepair, ObserveDiskMove: s.tellMove,
 		ObserveDemotion: s.logDemotion,
+		ObserveRejection: func(source uint64, why error) {
+			o.Logger.Warn("rejected a download", "source", memberid.Format(source), "error", why)
+		},
 	}, held, o.Clock())
 }

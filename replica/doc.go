@@ -140,6 +140,7 @@
 // its second-newest snapshot, or more. If a member needs older ones, the leader names another member, from
 // which it downloads a snapshot and the missing tails of the data files. When the download is
 // durable, the member sets Effects.Restart (package catchup). Raft itself never sends a snapshot.
+// If the download proves that the member's files have another history, Effects.Err wraps ErrRolledBack.
 //
 // All members take their snapshots at checkpoint entries that the leader chooses, and compare the
 // hashes. A member that differs from a majority of the voters stops with ErrDiverged (digests.go).

@@ -15,6 +15,7 @@
 //	audit.go                     what must hold for those callers
 //	slips.go                     slip plans: --name and --advertise are copied to other machines
 //	snapshots.go                 snapshot plans: all machines are rolled back, and clocks are wrong
+//	downloads.go                 download plans: after a rollback, one member returns too late for the log
 //	jobs.go, jobfaults.go        job plans: work under Lead, and what happens to it
 //	tight.go                     tight plans: such jobs with shorter TTLs than the manual recommends
 //	account.go, sidecar.go       the resource that those jobs change, and their proxy
@@ -34,6 +35,7 @@
 //   - A lock has one holder across all processes, no token is granted twice, and tokens grow.
 //   - That holds for tokens also after all machines are rolled back, and a newer copy that boots
 //     late is fenced. Tokens follow no implausible clock, and no minority of clocks.
+//   - In a download plan the late member is fenced, or has the cluster's files. A sound one is never fenced.
 //   - Nothing panics, and no goroutine outlives its server or client.
 //   - Within 60 seconds after the last fault has healed, the members are exactly the machines in
 //     service, each is ready, and every client gets a lock.

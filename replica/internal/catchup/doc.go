@@ -1,6 +1,7 @@
 // Package catchup transfers a snapshot to a member that needs log entries which the leader has
 // compacted. It also transfers the missing tail of each data file. Files only grow and their IDs are
-// never reused, so a member's copy of a file is always a prefix of the others'.
+// never reused, so a member's copy of a file is a prefix of the others', unless they were rolled back.
+// Each file is therefore verified against the snapshot's checksum before Install (verify.go).
 //
 //	Download                                                     Source
 //	Begin
@@ -14,6 +15,7 @@
 // files or on the distance.
 //
 // The member takes part in Raft as usual meanwhile, and restarts from its data directory once the
-// snapshot is installed. A download that is interrupted at any point leaves only valid bytes behind.
-// One that does not fit on the disk is postponed, and then starts from the newest snapshot.
+// snapshot is installed. Until then the downloaded bytes are only staged (wal.Store.StageFile): a restart
+// ignores them, and the member's own appends displace them. A download that does not fit on the disk is
+// postponed, and then starts from the newest snapshot.
 package catchup

@@ -1,0 +1,183 @@
+package catchup
+
+import (
+	"slices"
+	"time"
+
+	"dlm/core"
+	"dlm/replica/internal/capacity"
+	"dlm/wal"
+)
+
+// About the most that Writes returns at once, so that other work gets its turn on the disk.
+const (
+	writeBytes = 4 << 20
+	writeFiles = 1024
+)
+
+// rejectedRetry is the least time for which a source is avoided after a Contradiction.
+const rejectedRetry = 10 * time.Second
+
+// offer is a source, and whether its snapshot may lack a majority's confirmation.
+type offer struct {
+	source     uint64
+	unverified bool
+}
+
+// Load compares the snapshot's files with the member's own table, and finds the missing bytes. All
+// appends applied to that table must have reached their files. room is what the disk has left.
+func (d *Download) Load(now time.Duration, own *core.Core, room capacity.Amount) {
+	var contradicted *core.FileRecord
+	d.transfers = map[uint64]*transfer{}
+	bytes, newFiles := 0, 0
+	d.table.EachFile(func(r core.FileRecord) {
+		part, consistent := ownPart(own, r)
+		if !consistent && contradicted == nil {
+			contradicted = new(r)
+		}
+		if !consistent || part.length == r.Length {
+			return
+		}
+		t := newTransfer(r, part, d.have[r.ID])
+		d.transfers[r.ID], d.added = t, append(d.added, Added{r.ID, part.length, r.Length})
+		if t.complete() {
+			return
+		}
+		d.missing = append(d.missing, t.rest())
+		bytes += int(t.rest().bytes)
+		if t.got.length == 0 {
+			newFiles++
+		}
+	})
+	if contradicted != nil {
+		d.reject(now, contradicted.Name, d.otherHistory())
+		d.abandon()
+		return
+	}
+	if room.Minus(capacity.InFiles(bytes, newFiles)).Lacks(true) == capacity.None {
+		d.lacksSpace = false
+	}
+	d.totalBytes += uint64(bytes)
+	d.phase, d.table = filling, nil
+}
+
+// otherHistory returns the cause if the snapshot cannot follow from the member's own table. Unless a
+// majority stands behind the snapshot, it may be the source's table that is wrong.
+func (d *Download) otherHistory() Cause {
+	soleVoter := slices.Equal(d.snap.Voters, []uint64{d.source}) && len(d.snap.ConfState().GetVotersOutgoing()) == 0
+	if d.unverified && !soleVoter {
+		return Undecided
+	}
+	return OwnHistory
+}
+
+// reject records a contradiction, and has the source avoided.
+func (d *Download) reject(now time.Duration, file string, cause Cause) {
+	d.contradiction = &Contradiction{Source: d.source, File: file, Cause: cause}
+	d.avoidSource(now)
+}
+
+// avoidSource keeps the attempts with this source to a tenth of the time.
+func (d *Download) avoidSource(now time.Duration) {
+	if d.avoidUntil == nil {
+		d.avoidUntil = map[offer]time.Duration{}
+	}
+	d.avoidUntil[offer{d.source, d.unverified}] = now + max(rejectedRetry, 10*(now-d.beganAt))
+}
+
+// TakeContradiction returns, once, why Load or Writes has given up the source. It is usually nil.
+func (d *Download) TakeContradiction() (c *Contradiction) {
+	c, d.contradiction = d.contradiction, nil
+	return c
+}
+
+// Writes verifies and returns the file bytes that have arrived in order, unless earlier ones are being
+// written. The caller stages them and then calls Written.
+func (d *Download) Writes(now time.Duration) (writes []Write) {
+	if d.phase != filling || d.writing {
+		return nil
+	}
+	usable := true // the source
+	for bytes := uint64(0); usable && bytes < writeBytes && len(writes) < writeFiles && d.nextHasArrived(); {
+		p := d.pulls[0]
+		d.pulls, bytes = slices.Delete(d.pulls, 0, 1), bytes+p.bytes
+		chunks := append([][]byte{p.piece.GetData()}, p.piece.GetMore()...)
+		for i := 0; usable && i < len(p.spans); i++ {
+			s, data := p.spans[i], []byte(nil)
+			if i < len(chunks) {
+				data = chunks[i]
+			}
+			writes, usable = d.take(now, writes, d.transfers[s.file], data)
+			usable = usable && uint64(len(data)) == s.bytes
+		}
+	}
+	d.writing = len(writes) > 0
+	if !usable && d.discarded {
+		d.avoidSource(now) // also without a verdict, because the next attempt would fetch those bytes again
+	}
+	if !usable {
+		d.refuse()
+	}
+	return writes
+}
+
+// take adds a file's next bytes to the writes, and judges the file once it is complete. It returns
+// false if it has rejected the source.
+func (d *Download) take(now time.Duration, writes []Write, t *transfer, data []byte) (_ []Write, ok bool) {
+	w := t.take(data)
+	switch {
+	case !t.complete(), t.matches() && !t.differs:
+		if len(w.Data) > 0 {
+			writes = join(writes, w)
+		}
+		return writes, true
+	case !t.secondPass:
+		t.got, t.secondPass, d.discarded = prefix{}, true, true
+		d.missing = append(d.missing, t.rest())
+		d.totalBytes += t.want.Length
+		return append(writes, t.discard()), true
+	case t.matches():
+		d.reject(now, t.want.Name, d.otherHistory())
+	default:
+		d.reject(now, t.want.Name, BadSource)
+	}
+	return append(writes, t.discard()), false
+}
+
+// nextHasArrived reports whether the oldest pull has been answered.
+func (d *Download) nextHasArrived() bool { return len(d.pulls) > 0 && d.pulls[0].piece != nil }
+
+// Written reports that the result of Writes is staged. If only its beginning is, the caller passes
+// that, and then calls Postpone or Overtaken.
+func (d *Download) Written(writes []Write) {
+	for _, w := range writes {
+		d.have[w.File] = w.after
+	}
+	d.writing = false
+	if d.refused {
+		d.abandon()
+	}
+}
+
+// Overtaken abandons the download, because the member's own log has changed one of its files.
+func (d *Download) Overtaken(file uint64) {
+	delete(d.have, file)
+	d.abandon()
+}
+
+// Added is the range of a file that downloads have staged.
+type Added struct{ File, Base, Length uint64 }
+
+// Install returns the snapshot once all of its files are verified and written, and otherwise nil. The
+// caller checks that the added bytes are still staged, makes the files durable, then the snapshot, and
+// calls Installed.
+func (d *Download) Install() (*wal.Snapshot, []Added) {
+	if d.phase != filling || d.writing || len(d.pulls)+len(d.missing) > 0 {
+		return nil, nil
+	}
+	d.writing = true
+	return new(d.snap), d.added
+}
+
+// Installed reports that the snapshot is durable.
+func (d *Download) Installed() { d.phase = installed }
