@@ -102,7 +102,8 @@ func (ch *change) awaitDrain(ctx context.Context, c *client.Client) error {
 		}
 		if pause <= 0 {
 			err := exit.Errorf(exit.NotAcquired, "the wait for %s timed out: %s", ch.drain.what, obstacle)
-			return explain.WithHint(err, "The change stays in force. Repeat the command to wait again.")
+			return explain.WithHint(err, "The change stays in force. To wait again, check with 'dlm pools' "+
+				"that nobody has undone it, and repeat the command.")
 		}
 		if line.OnTerminal() {
 			line.Set(fmt.Sprintf("dlm: waiting %s so far: %s", human.Span(time.Since(began)), obstacle))
