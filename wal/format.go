@@ -132,8 +132,8 @@ func (h *segmentHeader) sector() int64 {
 }
 
 // saltOf returns a salt that is unique among the segments of all clusters, barring a 64-bit
-// collision. If a file system exposes stale blocks of another segment, their frames are therefore
-// invalid.
+// collision. Stale frames of another segment are therefore invalid, unless the two salts have the same
+// CRC, as one pair in 2^32 does.
 func saltOf(id Identity, number uint64) uint64 {
 	var b [identitySize + 8]byte
 	id.put(b[:])

@@ -9,7 +9,8 @@ import (
 )
 
 // A dropped segment can become a spare as it is, so that the log writes each sector once instead of
-// filling it with zeros first. Its old frames are then stale: they are invalid under the new salt.
+// filling it with zeros first. Its old frames are then stale: they are invalid under the new salt,
+// with the same certainty as the CRC gives for a torn frame.
 //
 //	rotate            Cut                Recycle         PrepareSegment    rotate
 //	segment-7   -->   used-7.tmp   -->   (kept)    -->   (the spare)  -->  segment-12
@@ -68,7 +69,7 @@ func (s *Store) Recycle(retired []string) (rest []string, err error) {
 }
 
 // requireAmpleForSpare is requireAmple for a new spare. If space is short, it frees the used files,
-// which may be enough. They never count as room: one that shares its blocks with a copy owns no space.
+// which may be enough.
 func (h *shortSegments) requireAmpleForSpare(expected uint64) error {
 	need := uint64(h.opt.ShortBytes) + expected
 	err := h.requireAmple(need)

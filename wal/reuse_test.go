@@ -118,6 +118,9 @@ func (l *steadyLog) recover() Report {
 		l.t.Fatalf("the log ends at %d, want %d", got, l.last)
 	}
 	l.store, l.fs = store, nil
+	if reuses := store.log.active.header.reuses; reuses != 0 {
+		l.t.Fatalf("recovery's copy claims the stale frames of segment %d", reuses)
+	}
 	return rec.Report
 }
 
@@ -231,6 +234,32 @@ func TestClientsBytesNeverPassForAFrame(t *testing.T) {
 	}
 }
 
+type refusesWrites struct{ vfs.File }
+
+func (refusesWrites) WriteSynced([]byte, int64) error { return vfs.ErrNoSpace }
+
+// In a sealed log, a flipped bit is refused if it is in a batch. In a stale frame it does no harm.
+func TestFlippedBitInAReusedSegment(t *testing.T) {
+	const frames = 5
+	l := newSteadyLog(t)
+	l.runIntoReusedSegment(frames)
+	l.ok(l.store.Seal())
+	for sector := int64(1); sector < l.opt.ShortBytes/sectorSize; sector++ {
+		for at := range int64(frameHeaderSize) {
+			disk := l.disk.Clone(rand.NewPCG(1, 1))
+			l.ok(disk.Flip(l.activeName(), 8*(sector*sectorSize+at)+at%8))
+			disk.PowerCut()
+			_, rec, err := Open(disk.FS(), testDir, l.opt)
+			if refused := errors.As(err, new(*DamageError)); refused != (sector <= frames) {
+				t.Fatalf("byte %d of sector %d: %v", at, sector, err)
+			}
+			if err == nil && rec.Snapshot.Index+uint64(len(rec.Entries)) != l.last {
+				t.Fatalf("byte %d of sector %d: %d entries", at, sector, len(rec.Entries))
+			}
+		}
+	}
+}
+
 func TestWhichSegmentsAreReused(t *testing.T) {
 	for name, c := range map[string]struct {
 		fill func(*steadyLog)
@@ -245,6 +274,11 @@ func TestWhichSegmentsAreReused(t *testing.T) {
 		"closed early": {func(l *steadyLog) {
 			l.work(framesPerSegment-2, 100)
 			l.ok(l.store.Append(Batch{Twice: true}))
+		}, 0},
+		"without its end marker": {func(l *steadyLog) {
+			l.work(framesPerSegment-1, 100)
+			l.store.log.active.file = refusesWrites{l.store.log.active.file}
+			l.work(1, 100)
 		}, 0},
 		"of an earlier run": {func(l *steadyLog) {
 			l.work(2*framesPerSegment, 100)
@@ -282,6 +316,13 @@ func TestUsedFilesGiveWayWhenSpaceIsShort(t *testing.T) {
 	}
 
 	l = withUsedFiles()
+	l.disk.SetSize(1<<30, ampleInodes)
+	_, err = l.store.Space()
+	if l.ok(err); l.usedFiles() != 0 {
+		t.Errorf("inodes are short, but %d files are kept", l.usedFiles())
+	}
+
+	l = withUsedFiles()
 	l.disk.SetFree(0)
 	l.work(framesPerSegment, 100)
 	if l.usedFiles() != 0 {
@@ -290,6 +331,15 @@ func TestUsedFilesGiveWayWhenSpaceIsShort(t *testing.T) {
 	l.compact()
 	if l.usedFiles() != 0 {
 		t.Errorf("on a full disk, a compaction keeps %d files", l.usedFiles())
+	}
+}
+
+func TestReusedSpareIsNoRoom(t *testing.T) {
+	l := newSteadyLog(t)
+	l.runIntoReusedSegment(framesPerSegment)
+	h := l.store.short
+	if room, ready := l.store.Room(); !ready || h.spare.Load().reuses == 0 || room != 2*(h.reserveBytes()-2*sectorSize) {
+		t.Errorf("the room is %d bytes, want only that of the reserve; ready: %v", room, ready)
 	}
 }
 

@@ -82,10 +82,11 @@ func (h *shortSegments) wantedReserve(activeBytes int64) (files int64) {
 	return files
 }
 
-// room returns the bytes of frames that the spare and the reserve can take.
+// room returns the bytes of frames that the spare and the reserve can take. A reused spare does not
+// count: it may share its blocks with a copy, and then owns no space.
 func (h *shortSegments) room() int64 {
 	room := h.reserved() * (h.reserveBytes() - 2*sectorSize)
-	if spare := h.spare.Load(); spare != nil {
+	if spare := h.spare.Load(); spare != nil && spare.reuses == 0 {
 		room += spare.size - 2*sectorSize
 	}
 	return room

@@ -269,6 +269,14 @@ func TestRestartWithoutRoomForTheProcessID(t *testing.T) {
 	if err := os.Truncate(filepath.Join(data, "LOCK"), 0); err != nil {
 		t.Fatal(err)
 	}
-	fill(t, disk, 0)
-	serve()
+	free := fill(t, disk, 0)
+	s = serve()
+	free()
+	want := fmt.Sprintln(s.Pid())
+	for pid := []byte(nil); string(pid) != want; time.Sleep(10 * time.Millisecond) {
+		if s.Ended() {
+			t.Fatalf("the server has ended:\n%s", s.Log())
+		}
+		pid, _ = os.ReadFile(filepath.Join(data, "LOCK"))
+	}
 }

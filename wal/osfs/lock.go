@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // Lock locks the directory exclusively, until unlock is called or the process exits. If another
@@ -20,9 +21,8 @@ func Lock(dir string) (unlock func() error, err error) {
 	if err := lockFile(f, true); err != nil {
 		return nil, errors.Join(lockError(f, dir, err), f.Close())
 	}
-	// The process ID appears in the error above. Scripts also use it to stop the server. A full disk
-	// must not prevent the start, because only recovery frees the space that the log has reserved.
-	if err := writePID(f); err != nil && !IsOutOfSpace(err) {
+	// The process ID appears in the error above. Scripts also use it to stop the server.
+	if err := writePID(f); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return unlocker(f), nil
@@ -64,12 +64,21 @@ func lockError(f *os.File, dir string, err error) error {
 	return fmt.Errorf("%w: %s is held by process %s", ErrLocked, dir, pid)
 }
 
-// writePID overwrites the previous ID, which on most file systems needs no new block. If that fails, it
-// empties the file, so that no script signals the process that has the previous ID now.
+// writePID overwrites the previous ID, which on most file systems needs no new block.
+//
+// A full disk is no error, because only recovery frees the space that the log has reserved. The write
+// is then repeated until it succeeds or f is closed. Meanwhile the file is emptied if possible, so
+// that no script signals the process that has the previous ID now.
 func writePID(f *os.File) error {
 	pid := fmt.Sprintf("%d\n", os.Getpid())
-	if _, err := f.WriteAt([]byte(pid), 0); err != nil {
-		return errors.Join(err, f.Truncate(0))
+	_, err := f.WriteAt([]byte(pid), 0)
+	if err == nil {
+		err = f.Truncate(int64(len(pid)))
 	}
-	return f.Truncate(int64(len(pid)))
+	if !IsOutOfSpace(err) {
+		return err
+	}
+	_ = f.Truncate(0)
+	time.AfterFunc(time.Second, func() { _ = writePID(f) })
+	return nil
 }

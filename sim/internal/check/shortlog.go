@@ -49,21 +49,21 @@ func (c *shortLogChecker) checkTornBytes(r observe.Recovery) {
 }
 
 func (c *shortLogChecker) check(server observe.Server) {
-	var segments, preallocated, used int64
+	var segments, preallocated, spare int64
 	for _, name := range server.FileNames(observe.DataDir) {
 		size := server.FileSize(observe.DataDir + "/" + name)
 		switch {
 		case strings.HasPrefix(name, "snapshot-"):
 			c.largestSnapshot = max(c.largestSnapshot, size)
-		case strings.HasPrefix(name, "used-"):
-			used = size // one of them may be the spare, and the others are no reserve
+		case strings.HasPrefix(name, "used-"), strings.HasPrefix(name, "spare-"):
+			spare = size // one file is the spare, and further used ones are no reserve
 		case strings.HasSuffix(name, ".tmp"):
 			preallocated += size
 		case strings.HasPrefix(name, "segment-"):
 			segments += size
 		}
 	}
-	preallocated += used
+	preallocated += spare
 	c.Checked("L5 short log")
 	// A member misses the checkpoint at which it restarts, so it may keep several intervals.
 	interval := max(c.Config.ShortBytes, logPerSnapshot*c.largestSnapshot)

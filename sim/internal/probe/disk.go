@@ -43,7 +43,7 @@ func opName(o simdisk.Op) string {
 		return "the start"
 	case o.Name == "":
 		what = "removed file"
-	case base == "next", strings.HasPrefix(base, "spare-"), strings.HasPrefix(base, "reserve-"):
+	case base == "next", strings.HasPrefix(base, "spare-"), strings.HasPrefix(base, "used-"), strings.HasPrefix(base, "reserve-"):
 		what = "next segment"
 	case strings.HasPrefix(base, "segment-"):
 		what = "segment"
