@@ -149,6 +149,21 @@ func TestConsecutiveWritesAreNoStall(t *testing.T) {
 	}
 }
 
+func TestWriteThatHasJustEndedIsNoStall(t *testing.T) {
+	c := newCluster(Disk{Sync: ms}, Disk{Sync: ms}, Disk{Sync: ms})
+	c.log.Busy, c.log.Last = true, 11
+	c.change(2, func(p *Peer) { p.Match = 11 })
+	c.change(3, func(p *Peer) { p.Match = 11 })
+	for range 2 {
+		c.log.Begun = c.now
+		c.run(minStall-2*tick, false)
+	}
+	c.log.Busy = false
+	if move, _ := c.run(tick, false); move.To != 0 {
+		t.Errorf("%+v after a write of %v", move, c.now-c.log.Begun)
+	}
+}
+
 // probe ticks until leadership moves, or for a minute. The probes on the given routes come back.
 func (c *cluster) probe(returning ...Route) (move Move, after time.Duration) {
 	for ; after < time.Minute; after += tick {

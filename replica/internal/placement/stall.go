@@ -29,8 +29,8 @@ type Log struct {
 	Last    uint64        // the index of its last entry, whether written or not
 	Applied uint64        // the index of the last entry that a quorum and the leader have written
 	Bytes   int           // about how much has to reach a follower before the next commit
-	Busy    bool          // a write is in flight,
-	Begun   time.Duration // since this time
+	Busy    bool          // a write is in flight
+	Begun   time.Duration // when the latest write began
 	Full    bool          // the last write did not fit
 	// Delay is how long work waits for a processor. It lengthens every write and every commit, but
 	// would do the same to a successor, because the load follows leadership.
@@ -46,9 +46,10 @@ func (l Log) NeedsEntry(now time.Duration) bool {
 	return l.Busy && l.Applied == l.Last && now-l.Begun >= max(LongWrite, slowFactor*l.Latency.Usual())
 }
 
-// writing reports whether a write is in flight that may still finish in time. An entry can wait for
-// two such writes. That makes the disk slow but not stalled, so the cooldown applies to it.
-func (l Log) writing(now time.Duration) bool { return l.Busy && now-l.Begun < minStall }
+// writing reports whether the latest write may still finish in time, or has. An entry can wait for
+// two such writes. That makes the disk slow but not stalled, so the cooldown applies to it. A tick can
+// come between the end of a write and the application of its entries, so Busy does not matter.
+func (l Log) writing(now time.Duration) bool { return now-l.Begun < minStall }
 
 // Route is the way of a probe: from the leader to a candidate, to a witness, and back the same way.
 type Route struct{ Candidate, Witness uint64 }
