@@ -429,7 +429,7 @@ jobtest: ## test: run drawn shell jobs under flock and dlm lock, behind wrappers
 
 disktest: ## test: test a real server on failing and full disks, and under 100 power cuts on ext4 (needs strace and root)
 	$(GO) test ./test/disktest -v -timeout 30m -args -all
-	$(GO) test ./test/crashtest -count 1 -v -timeout 30m -run '^TestPowerCutsOnExt4$$' -args -cuts=50
+	$(GO) test ./test/crashtest -count 1 -v -timeout 30m -run '^TestPowerCutsOnExt4' -args -cuts=50
 
 figures: ## measure: run the Go benchmarks of server and client
 	$(GO) test -p 1 ./client ./grpcserver -run '^$$' -bench 'Pairs|ThousandWaiters' -benchtime 5s -timeout 30m

@@ -51,6 +51,54 @@ func TestPowerCutsOnExt4(t *testing.T) {
 	}
 }
 
+// One client fills several segments in each round, so that the power fails in a reused one. That
+// takes seconds, so it runs only with -cuts.
+func TestPowerCutsOnExt4InReusedSegments(t *testing.T) {
+	if *powerCuts == 0 {
+		t.Skip("pass -cuts=N, as make disktest does")
+	}
+	server := filepath.Join(t.TempDir(), "server")
+	gobuild.Build(t, server, "dlm/cmd/server")
+	disk := mountExt4(t)
+	t.Setenv("TMPDIR", disk.dir)
+	reused := 0
+	cutPower := func() error {
+		if endsInReusedSegment(t, disk.dir) {
+			reused++
+		}
+		return disk.cutPower()
+	}
+	var out bytes.Buffer
+	err := run(t.Context(), config{
+		rounds: max(*powerCuts/4, 4), clients: 1, server: server, flags: []string{"--snapshot-bytes", "96KiB"},
+		operations: 4000, cutPower: cutPower, out: &out,
+	})
+	t.Logf("%s%d power cuts were in a reused segment", &out, reused)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if reused == 0 {
+		t.Error("so the test proves nothing")
+	}
+}
+
+// endsInReusedSegment reads the header of the last segment of the only store below a directory.
+func endsInReusedSegment(t *testing.T, dir string) bool {
+	const reusesAt = 120
+	last := ""
+	_ = filepath.WalkDir(dir, func(name string, _ os.DirEntry, _ error) error {
+		if isSegment, _ := filepath.Match("segment-????????????????", filepath.Base(name)); isSegment {
+			last = name
+		}
+		return nil
+	})
+	segment, err := os.ReadFile(last)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return !bytes.Equal(segment[reusesAt:reusesAt+8], make([]byte, 8))
+}
+
 // ext4 is a file system in a loop device.
 type ext4 struct {
 	image, dir string
