@@ -26,10 +26,12 @@ type downloadGroup struct {
 	pulled   uint64   // bytes of files
 }
 
-func newDownloadGroup(t *testing.T) *downloadGroup {
+func newDownloadGroup(t *testing.T) *downloadGroup { return newDownloadGroupWith(t, 16<<10) }
+
+func newDownloadGroupWith(t *testing.T, snapshotBytes uint64) *downloadGroup {
 	g := &downloadGroup{}
 	g.datedGroup = newDatedGroupWith(t, 3, replica.Config{
-		SnapshotBytes:    16 << 10,
+		SnapshotBytes:    snapshotBytes,
 		ObserveRejection: func(source uint64, _ error) { g.rejected = append(g.rejected, source) },
 	})
 	g.change(change{"f", "a", 5000})
@@ -265,6 +267,33 @@ func TestCorruptBlockFencesNobody(t *testing.T) {
 			t.Errorf("block %d: the member has installed %d downloads, and ends with %v", block, m.restarts, m.err)
 		}
 	}
+}
+
+// A source has sent wrong bytes and fallen silent, when the leader's log turns out to suffice.
+func TestLogDisplacesAnUnfinishedDownload(t *testing.T) {
+	g := newDownloadGroupWith(t, 500_000) // one snapshot, which compacts nothing
+	g.crash(1)
+	g.change(change{"f", "b", 600_000})
+	g.spoil(6000, firstSource())
+	spoil := g.alter
+	onlyFirstPiece := editPeerMessages(t, func(m *dlmv1.PeerMessage) bool {
+		of := m.GetPiece().GetOf()
+		isAppend := len(m.GetRaft()) > 100_000
+		return !isAppend && (of.GetFile() == 0 || of.GetOffset() == 5000)
+	})
+	g.alter = func(to uint64, data []byte) []byte { return onlyFirstPiece(to, spoil(to, data)) }
+	g.restart(1)
+	g.advance(200 * time.Millisecond)
+	leader, m := g.leader(), g.member(1)
+	g.behind(1, leader, m.node.Applied()+2, leader)
+	g.advance(200 * time.Millisecond)
+	if space, err := m.st.Space(); err != nil || space.FileBytes <= 6000 || space.FileBytes >= 605_000 {
+		t.Fatalf("the download has extended the file to %d bytes: %v", space.FileBytes, err)
+	}
+	g.alter = editPeerMessages(t, func(m *dlmv1.PeerMessage) bool { return m.GetPiece() == nil })
+	g.advance(5 * time.Second)
+	m.restarts++ // for sameFiles
+	g.wantCaughtUp()
 }
 
 // Wherever the power fails, the member's own bytes survive, and the rejected ones do not.
