@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"time"
 
-	"dlm/core"
 	"dlm/netsim"
 	"dlm/sim/spec"
 )
@@ -155,6 +154,9 @@ func backUpLab(r Chooser, p *Plan) {
 func drawLabUpgrade(r Chooser, c *Config) {
 	if r.Chance(200_000) {
 		const firstLives = 0x03_03_03_03_03
-		c.LimitedTo, c.LimitedLives = core.Version9, r.Uint64()>>24|firstLives
+		c.LimitedTo, c.LimitedLives = firstNamedVersion, r.Uint64()>>24|firstLives
 	}
 }
+
+// firstNamedVersion is the batch version that has named slots, but no comparisons.
+const firstNamedVersion = 9
