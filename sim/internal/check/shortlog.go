@@ -42,7 +42,7 @@ func watchShortLogs(s *Suite) {
 
 // checkTornBytes requires that the stale frames of a reused segment do not pass for a torn write.
 func (c *shortLogChecker) checkTornBytes(r observe.Recovery) {
-	c.Checked("L5 torn bytes")
+	c.Checked("L5 short log")
 	if torn := r.Report.TornBytes; torn > 0 && !c.diedWriting[r.Server.ID()] {
 		c.Fail("L5", "server %d reports %d torn bytes, but was not writing when it ended", r.Server.ID(), torn)
 	}

@@ -72,7 +72,7 @@ func viewEnded(h *dlmv1.EndedHold) EndedView {
 	return v
 }
 
-const HistoryRecords = "losses, holds of a second or more, and those of 'dlm lock' or with a minimum hold time"
+const HistoryRecords = "losses, holds of a second or more, and those of 'dlm lock', of named slots or with a minimum hold time"
 
 func NewHistory(g *cli.Globals) *cobra.Command {
 	var out output.Format
