@@ -6,7 +6,7 @@ import { who } from "./links.js";
 import { commaList, muted } from "./widgets.js";
 
 export const whatIsRecorded =
-  "The cluster records losses, holds of a second or more, and those of dlm lock or with a minimum hold time.";
+  "The cluster records losses, holds of a second or more, and those of dlm lock, of named slots or with a minimum hold time.";
 
 /** @param {LockState} lock */
 export const holderCount = (lock) => lock.holders.length + (lock.unlisted_holders ?? 0);
