@@ -247,7 +247,7 @@ func TestBadSourcesAreRarelyAsked(t *testing.T) {
 	g.wantCaughtUp()
 }
 
-// The block is full, or it is the one in which the download continues.
+// The block goes corrupt once the download has filled it, or was full before.
 func TestCorruptBlockFencesNobody(t *testing.T) {
 	for block := range int64(2) {
 		g := newDownloadGroup(t)

@@ -94,3 +94,25 @@ func TestDiscardingSurvivesACrash(t *testing.T) {
 		}
 	}
 }
+
+// Staging would replace the sidecar, whose slot has the only intact copy of the last block.
+func TestStagingLeavesACorruptLastBlockToRecovery(t *testing.T) {
+	own := bytes.Repeat([]byte("a"), 5000)
+	disk, _ := stagingStore(t, 1, own)
+	restart := func() *wal.Store {
+		disk.PowerCut()
+		s := reopenForStaging(t, disk)
+		if err := s.RecoverFile(1, 5000, tailSum(own)); err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	s := restart()
+	if _, err := disk.Damage("data/files/0000000000000001", 4200, []byte("corrupt"), true); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.StageFile(1, 5000, 5000, make([]byte, 9000)); !errors.As(err, new(*wal.DamageError)) {
+		t.Fatalf("staging ends with %v", err)
+	}
+	wantFile(t, restart(), own)
+}

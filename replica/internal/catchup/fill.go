@@ -15,8 +15,11 @@ const (
 	writeFiles = 1024
 )
 
-// rejectedRetry is the least time for which a source is avoided after a Contradiction.
-const rejectedRetry = 10 * time.Second
+// The least and the most time for which a source is avoided after a Contradiction.
+const (
+	minAvoidance = 10 * time.Second
+	maxAvoidance = 10 * time.Minute
+)
 
 // offer is a source, and whether its snapshot may lack a majority's confirmation.
 type offer struct {
@@ -24,18 +27,41 @@ type offer struct {
 	unverified bool
 }
 
-// Load compares the snapshot's files with the member's own table, and finds the missing bytes. All
+// Compare reports whether the decoded snapshot's files can follow from the member's own table. If not,
+// it rejects the source and abandons the download.
+func (d *Download) Compare(now time.Duration, own *core.Core) bool {
+	var contradicted *core.FileRecord
+	d.table.EachFile(func(r core.FileRecord) {
+		if _, consistent := ownPart(own, r); !consistent && contradicted == nil {
+			contradicted = new(r)
+		}
+	})
+	if contradicted != nil {
+		d.reject(now, contradicted.Name, d.otherHistory())
+		d.abandon()
+	}
+	return contradicted == nil
+}
+
+// AllowRemoval decides whether the files that the snapshot has deleted may go before the download is
+// verified. An unconfirmed snapshot may be of another history, in which their IDs meant other files.
+// So it removes them only if the disk is full, or an earlier download did not fit.
+func (d *Download) AllowRemoval(diskFull bool) bool {
+	d.keptDeleted = !d.confirmed() && !diskFull && !d.lacksSpace
+	return !d.keptDeleted
+}
+
+// Load repeats Compare, because the member's table may have advanced, and finds the missing bytes. All
 // appends applied to that table must have reached their files. room is what the disk has left.
 func (d *Download) Load(now time.Duration, own *core.Core, room capacity.Amount) {
-	var contradicted *core.FileRecord
+	if !d.Compare(now, own) {
+		return
+	}
 	d.transfers = map[uint64]*transfer{}
 	bytes, newFiles := 0, 0
 	d.table.EachFile(func(r core.FileRecord) {
-		part, consistent := ownPart(own, r)
-		if !consistent && contradicted == nil {
-			contradicted = new(r)
-		}
-		if !consistent || part.length == r.Length {
+		part, _ := ownPart(own, r)
+		if part.length == r.Length {
 			return
 		}
 		t := newTransfer(r, part, d.have[r.ID])
@@ -49,11 +75,6 @@ func (d *Download) Load(now time.Duration, own *core.Core, room capacity.Amount)
 			newFiles++
 		}
 	})
-	if contradicted != nil {
-		d.reject(now, contradicted.Name, d.otherHistory())
-		d.abandon()
-		return
-	}
 	if room.Minus(capacity.InFiles(bytes, newFiles)).Lacks(true) == capacity.None {
 		d.lacksSpace = false
 	}
@@ -64,28 +85,43 @@ func (d *Download) Load(now time.Duration, own *core.Core, room capacity.Amount)
 // otherHistory returns the cause if the snapshot cannot follow from the member's own table. Unless a
 // majority stands behind the snapshot, it may be the source's table that is wrong.
 func (d *Download) otherHistory() Cause {
-	soleVoter := slices.Equal(d.snap.Voters, []uint64{d.source}) && len(d.snap.ConfState().GetVotersOutgoing()) == 0
-	if d.unverified && !soleVoter {
+	if !d.confirmed() {
 		return Undecided
 	}
 	return OwnHistory
 }
 
-// reject records a contradiction, and has the source avoided.
-func (d *Download) reject(now time.Duration, file string, cause Cause) {
-	d.contradiction = &Contradiction{Source: d.source, File: file, Cause: cause}
-	d.avoidSource(now)
+// confirmed reports whether a majority stands behind the snapshot.
+func (d *Download) confirmed() bool {
+	soleVoter := slices.Equal(d.snap.Voters, []uint64{d.source}) && len(d.snap.ConfState().GetVotersOutgoing()) == 0
+	return !d.unverified || soleVoter
 }
 
-// avoidSource keeps the attempts with this source to a tenth of the time.
-func (d *Download) avoidSource(now time.Duration) {
+// reject records a contradiction, and has the source avoided for ten times as long as it has wasted.
+func (d *Download) reject(now time.Duration, file string, cause Cause) {
+	d.contradiction = &Contradiction{Source: d.source, File: file, Cause: cause}
+	wasted := now - d.beganAt
+	if cause == Unfinished {
+		wasted = now - d.firstPassAt // the source may be sound
+	}
 	if d.avoidUntil == nil {
 		d.avoidUntil = map[offer]time.Duration{}
 	}
-	d.avoidUntil[offer{d.source, d.unverified}] = now + max(rejectedRetry, 10*(now-d.beganAt))
+	d.avoidUntil[offer{d.source, d.unverified}] = now + min(max(minAvoidance, 10*wasted), maxAvoidance)
 }
 
-// TakeContradiction returns, once, why Load or Writes has given up the source. It is usually nil.
+// rejectUnfinished rejects a source that stops before the end of a second pass, if there is one. The
+// next attempt would fetch the same bytes again.
+func (d *Download) rejectUnfinished(now time.Duration) {
+	for _, a := range d.added {
+		if t := d.transfers[a.File]; t.secondPass && !t.complete() {
+			d.reject(now, t.want.Name, Unfinished)
+			return
+		}
+	}
+}
+
+// TakeContradiction returns, once, why Compare, Load or Writes has given up the source. It is usually nil.
 func (d *Download) TakeContradiction() (c *Contradiction) {
 	c, d.contradiction = d.contradiction, nil
 	return c
@@ -108,13 +144,13 @@ func (d *Download) Writes(now time.Duration) (writes []Write) {
 				data = chunks[i]
 			}
 			writes, usable = d.take(now, writes, d.transfers[s.file], data)
-			usable = usable && uint64(len(data)) == s.bytes
+			if usable && uint64(len(data)) != s.bytes {
+				d.rejectUnfinished(now)
+				usable = false
+			}
 		}
 	}
 	d.writing = len(writes) > 0
-	if !usable && d.discarded {
-		d.avoidSource(now) // also without a verdict, because the next attempt would fetch those bytes again
-	}
 	if !usable {
 		d.refuse()
 	}
@@ -124,6 +160,9 @@ func (d *Download) Writes(now time.Duration) (writes []Write) {
 // take adds a file's next bytes to the writes, and judges the file once it is complete. It returns
 // false if it has rejected the source.
 func (d *Download) take(now time.Duration, writes []Write, t *transfer, data []byte) (_ []Write, ok bool) {
+	if !t.secondPass {
+		d.firstPassAt = now
+	}
 	w := t.take(data)
 	switch {
 	case !t.complete(), t.matches() && !t.differs:
@@ -131,8 +170,8 @@ func (d *Download) take(now time.Duration, writes []Write, t *transfer, data []b
 			writes = join(writes, w)
 		}
 		return writes, true
-	case !t.secondPass:
-		t.got, t.secondPass, d.discarded = prefix{}, true, true
+	case !t.secondPass && !t.fromStart:
+		t.got, t.secondPass = prefix{}, true
 		d.missing = append(d.missing, t.rest())
 		d.totalBytes += t.want.Length
 		return append(writes, t.discard()), true

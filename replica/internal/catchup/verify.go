@@ -26,12 +26,16 @@ const (
 	Undecided
 	// OwnHistory means that the member's history differs from the majority's.
 	OwnHistory
+	// Unfinished means that the source has not sent the whole file, which would have shown who is wrong.
+	Unfinished
 )
 
 func (c *Contradiction) Error() string {
 	switch c.Cause {
 	case BadSource:
 		return fmt.Sprintf("the source's copy of file %q does not match its checksum", c.File)
+	case Unfinished:
+		return fmt.Sprintf("file %q does not match its checksum, and the source could not send all of it for comparison", c.File)
 	case Undecided:
 		return fmt.Sprintf("the source has another history of file %q, and no majority has confirmed it yet", c.File)
 	}
@@ -71,7 +75,7 @@ type staged struct {
 //
 // The first pass extends the checksum in the member's table over the missing tail. It reads nothing
 // from the disk, so a corrupt block there does not matter. A mismatch does not show who is wrong, so
-// a second pass fetches the whole file from the present source:
+// a second pass fetches the whole file from the present source, unless the first pass has done so:
 //
 //	the whole file   its first bytes        verdict
 //	mismatches                              the source is bad
@@ -81,6 +85,7 @@ type transfer struct {
 	want       core.FileRecord
 	own        prefix
 	got        prefix
+	fromStart  bool // the first pass begins at offset 0
 	secondPass bool
 	differs    bool // the second pass has met other first bytes than the member's
 }
@@ -92,6 +97,7 @@ func newTransfer(want core.FileRecord, own prefix, earlier staged) *transfer {
 	if earlier.own == own && usable {
 		t.got = earlier.end
 	}
+	t.fromStart = t.got.length == 0
 	return t
 }
 
