@@ -149,15 +149,25 @@ func (w *World) openCalls() string {
 	return ""
 }
 
-// awaitRest reports whether all calls, sessions and work of the servers end within a minute.
+// markDelay is how long a server's log is idle before its last write, a sync marker.
+const markDelay = time.Second
+
+// awaitRest reports whether all calls, sessions and work of the servers end within a minute. It waits
+// longer if a killed client's session cannot have expired by then.
 func (w *World) awaitRest() bool {
+	limit := time.Minute
+	for _, s := range w.checks.Log.Sessions {
+		if !s.Ended {
+			limit = max(limit, time.Duration(s.TTL)+markDelay+healthySlack)
+		}
+	}
 	done := func() bool { return w.allCallsEnded() && w.unfinished() == "" }
-	rests := w.cluster.Await(time.Minute, done)
+	rests := w.cluster.Await(limit, done)
 	if !rests && w.faults.RestoreLostBlocks() {
-		rests = w.cluster.Await(time.Minute, done)
+		rests = w.cluster.Await(limit, done)
 	}
 	if !rests {
-		w.cluster.Fail("L1", "%s, 60 s after all was healed", w.unfinished())
+		w.cluster.Fail("L1", "%s, %.0f s after all was healed", w.unfinished(), limit.Seconds())
 	}
 	return rests
 }
