@@ -47,6 +47,18 @@ func TestDeterminism(t *testing.T) {
 		t.Errorf("%d seeds have only %d different traces: the hash leaves things out", len(here), len(distinct))
 	}
 
+	t.Run("in this process, all at once", func(t *testing.T) {
+		compare(t, here, sameSeeds, func(got func(run.Result)) error {
+			results := make(chan run.Result)
+			for seed := sameSeeds.First; seed <= sameSeeds.Last; seed++ {
+				go func() { results <- run.Run(plan.Expand(seed), nil) }()
+			}
+			for range here {
+				got(<-results)
+			}
+			return nil
+		})
+	})
 	t.Run("again in this process, recorded", func(t *testing.T) {
 		compare(t, here, sameSeeds, func(got func(run.Result)) error {
 			for seed := sameSeeds.Last; seed >= sameSeeds.First; seed-- { // in another order: runs leave nothing behind

@@ -12,8 +12,8 @@
 //
 //  1. A plan.Plan defines a run: its configuration, workload and faults. plan.Expand generates one
 //     from a seed. The same plan produces the same events, and the same World.Hash, in any process.
-//  2. A process runs one world at a time, on one goroutine, because Raft reads crypto/rand.Reader
-//     and the runner replaces that with World.Entropy.
+//  2. A world runs on one goroutine, and shares no state with other worlds. Raft draws a random election
+//     timeout, but never acts on it: only leaders tick Raft.
 //  3. The world never reads a real clock or global randomness, and never ranges over a map. The
 //     code that runs it may.
 //  4. Time passes between the operations of a server's disk tasks. Log and file tasks interleave at

@@ -3,7 +3,6 @@ package sim
 import (
 	"strings"
 	"testing"
-	"testing/cryptotest"
 	"time"
 
 	"dlm/client/engine"
@@ -39,7 +38,6 @@ func TestFinishRejects(t *testing.T) {
 			inCalm(w, func() { s.Hooks = &revertingHooks{s.Hooks, s, s.Disk.Clone(w.cluster.Stream(0))} })
 		},
 	} {
-		cryptotest.SetGlobalRandom(t, 1) // for Raft's timeouts
 		p := plan.Expand(1)
 		p.Faults = nil
 		w := New(p, nil)

@@ -24,7 +24,6 @@ type World struct {
 	faults  *fault.Injector
 	checks  *check.Suite
 	probes  *probe.Tracker
-	entropy io.Reader
 }
 
 type networkHandler = netsim.Handler
@@ -43,7 +42,6 @@ func New(p plan.Plan, rec *Recorder) *World {
 		faults:  fault.NewInjector(cluster, p.Faults, checks, probes),
 		checks:  checks,
 		probes:  probes,
-		entropy: cluster.Stream(spec.StreamRaft),
 	}
 }
 
@@ -67,8 +65,10 @@ func (w *World) Run() error {
 	return nil
 }
 
-// Entropy returns the reader that must replace crypto/rand.Reader during the run.
-func (w *World) Entropy() io.Reader { return w.entropy }
+// Entropy returns a reader of bytes that depend only on the seed.
+//
+// Deprecated: A run does not depend on crypto/rand.Reader, so nothing needs to replace that.
+func (w *World) Entropy() io.Reader { return w.cluster.Stream(spec.StreamRaft) }
 
 // Only lets the run continue past violations of all other guarantees. That shows whether the
 // checkers of these notice a planted bug, whichever checker would notice it first.

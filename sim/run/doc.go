@@ -9,9 +9,8 @@
 //
 // # Contract
 //
-//  1. Run executes one plan at a time per process, and concurrent calls wait. Raft reads the
-//     process-wide crypto/rand.Reader, which Run replaces with a seeded reader. To use more cores,
-//     use a Pool of processes.
+//  1. Run may be called concurrently. A Pool runs seeds in processes instead, so that a crash or a hang
+//     fails only one seed.
 //  2. A panic in the world or in the code under test fails the run, not the process. If a child
 //     process still dies or hangs, the Pool reports its seed as failed and starts another process.
 //  3. A Result depends only on the plan, never on the clock, the machine or other runs.

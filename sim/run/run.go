@@ -1,12 +1,10 @@
 package run
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"runtime"
 	"strings"
-	"sync"
 	"time"
 
 	"dlm/netsim"
@@ -34,23 +32,16 @@ type Result struct {
 // Panic is the Failure.Number of a panic.
 const Panic = "panic"
 
-var running sync.Mutex // one simulation at a time in a process
-
 // Run runs a plan to its end or its first failure. It records the events in rec, unless rec is nil.
 func Run(p plan.Plan, rec *sim.Recorder) Result { return runOnly(p, rec, nil) }
 
 // runOnly stops only for the given guarantees, if there are any. It reports another failure only if
 // those hold.
 func runOnly(p plan.Plan, rec *sim.Recorder, numbers []string) Result {
-	running.Lock()
-	defer running.Unlock()
 	w, err := build(p, rec)
 	if err == nil {
 		w.Only(numbers)
-		before := rand.Reader
-		rand.Reader = w.Entropy()
 		err = catchPanic(w, w.Run)
-		rand.Reader = before
 	}
 	r := Result{Seed: p.Seed}
 	if w != nil {

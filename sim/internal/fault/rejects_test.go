@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/cryptotest"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -43,7 +42,6 @@ func requireFailures(t *testing.T, misdeeds []misdeed) {
 
 // settledCluster returns three servers that have long followed one leader.
 func settledCluster(t *testing.T) *Injector {
-	cryptotest.SetGlobalRandom(t, 1) // for Raft's timeouts
 	delays := netsim.Faults{DelayMin: time.Millisecond, DelayMax: time.Millisecond}
 	cluster := machine.NewCluster(1, &spec.Config{
 		Servers: 3, Peers: delays, DriftPPM: 1000, DiskMin: time.Millisecond, DiskMax: time.Millisecond,
