@@ -265,6 +265,7 @@ var rules = []rule{
 		},
 	},
 	{pkg: jwttext, why: "it only searches text", pure: true, except: map[string]string{"regexp": "a match depends only on the text"}},
+	{pkg: "dlm/test/kit/children", why: "the tests of any package may import it"},
 	{pkg: "dlm/test/kit/gobuild", why: "the tests of any package may import it"},
 	{pkg: "dlm/test/kit/ports", why: "the tests of any package may import it"},
 	{pkg: "dlm/test/kit/testsize", why: "the tests of any package may import it"},

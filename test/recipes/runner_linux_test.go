@@ -9,10 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
+
+	"dlm/test/kit/children"
 )
 
 // runner runs a job as a CI system does. Each step is a shell in a process group of its own, and
@@ -112,17 +113,4 @@ func (r *runner) cancel(sig syscall.Signal, group bool) {
 }
 
 // killRemaining kills every process that has the job's tracking variable.
-func (r *runner) killRemaining() {
-	for found := true; found; {
-		found = false
-		files, _ := filepath.Glob("/proc/[0-9]*/environ")
-		for _, file := range files {
-			env, _ := os.ReadFile(file)
-			if slices.Contains(strings.Split(string(env), "\x00"), r.tracking) {
-				pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
-				_ = syscall.Kill(pid, syscall.SIGKILL)
-				found = true
-			}
-		}
-	}
-}
+func (r *runner) killRemaining() { children.KillAllWith(r.tracking) }

@@ -6,15 +6,14 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"dlm/client"
+	"dlm/test/kit/children"
 	"dlm/test/kit/gobuild"
 	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
@@ -26,13 +25,7 @@ func TestMain(m *testing.M) {
 	if address := os.Getenv(envWork); address != "" {
 		beWork(address)
 	}
-	// A test that was started with & or nohup ignores these, and its shells could not trap them. A
-	// handled signal has its default action in a child.
-	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
-		if signal.Ignored(sig) {
-			signal.Notify(make(chan os.Signal, 1), sig)
-		}
-	}
+	children.RestoreSignals()
 	defer programs.Remove()
 	m.Run()
 }

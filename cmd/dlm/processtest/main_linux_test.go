@@ -20,6 +20,7 @@ import (
 	"dlm/cmd/dlm/internal/program"
 	"dlm/cmd/dlm/internal/supervise"
 	"dlm/grpcserver"
+	"dlm/test/kit/children"
 	"dlm/test/kit/ports"
 )
 
@@ -28,6 +29,9 @@ const asDLM = "DLM_TEST_AS_DLM"
 
 // version is what that dlm reports.
 const version = "unknown"
+
+// startedBy is the variable that marks all processes of one run of these tests.
+const startedBy = "PROCESSTEST_RUN"
 
 // binDir holds a program dlm for shells.
 var binDir string
@@ -63,6 +67,9 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 		defer os.RemoveAll(binDir)
+		children.RestoreSignals()
+		_ = os.Setenv(startedBy, binDir)
+		defer children.KillAllWith(startedBy + "=" + binDir) // a failed test may leave shells that wait for a file
 		program := "#!/bin/sh\n" + asDLM + "=1 exec '" + os.Args[0] + "' \"$@\"\n"
 		if err := os.WriteFile(filepath.Join(binDir, "dlm"), []byte(program), 0o700); err != nil {
 			panic(err)
