@@ -3,8 +3,11 @@ package dlm.boot;
 import dlm.client.Dlm;
 import dlm.testing.FakeCluster;
 import dlm.testing.internal.ClientSource;
+import java.lang.StackWalker.StackFrame;
+import java.lang.System.Logger.Level;
 import java.util.Arrays;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
@@ -44,6 +47,26 @@ final class ClientReplacer implements BeanFactoryPostProcessor, DisposableBean {
     }
   }
 
+  /** Finds a class that the bean's code initializes, but not one that has started the context. */
+  private static Optional<String> initializer(Stream<StackFrame> stack) {
+    return stack
+        .takeWhile(frame -> !frame.getClassName().startsWith("org.springframework.beans.factory."))
+        .filter(frame -> frame.getMethodName().equals("<clinit>"))
+        .map(StackFrame::getClassName)
+        .findFirst();
+  }
+
+  private static void warn(String initializedClass) {
+    System.getLogger("dlm")
+        .log(
+            Level.WARNING,
+            "the static initializer of "
+                + initializedClass
+                + " builds a client, which stays in this context's fake during all later tests,"
+                + " even those with another fake or a real cluster. Build the client in a @Bean"
+                + " method, so that each context gets its own");
+  }
+
   /** Tells the threads apart, because a parallel test may build a client for real servers. */
   private static final class Watcher implements InstantiationAwareBeanPostProcessor {
     private final ConfigurableListableBeanFactory beans;
@@ -74,6 +97,7 @@ final class ClientReplacer implements BeanFactoryPostProcessor, DisposableBean {
       if (!createsOutermost() && !createsScopedBean()) {
         return Optional.empty();
       }
+      StackWalker.getInstance().walk(ClientReplacer::initializer).ifPresent(ClientReplacer::warn);
       FakeCluster cluster = beans.getBean(FakeCluster.class);
       return Optional.of(label == null ? cluster.client() : cluster.client(label));
     }

@@ -2,6 +2,7 @@ package dlm.boot;
 
 import java.util.List;
 import org.jspecify.annotations.Nullable;
+import org.springframework.aot.AotDetector;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.AnnotatedBeanDefinitionReader;
@@ -32,6 +33,9 @@ final class FakeClusterCustomizerFactory implements ContextCustomizerFactory {
     @Override
     public void customizeContext(
         ConfigurableApplicationContext context, MergedContextConfiguration configuration) {
+      if (AotDetector.useGeneratedArtifacts()) {
+        return; // the generated code has the beans, and Boot refuses a second definition
+      }
       var registry = (BeanDefinitionRegistry) context.getBeanFactory();
       new AnnotatedBeanDefinitionReader(registry, context.getEnvironment()).register(Imports.class);
     }
