@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import http.server
+import itertools
 import json
 import os
 import pathlib
@@ -129,25 +130,27 @@ class Scripted(contextlib.ExitStack):
     """Answers by the path's last word: with the listed responses in turn, and then the last again.
 
     A response is (status, body), None to hang up, or a function that returns one of those.
+
+    It is release 0.3, unless `features` adds to those of OPENED. A batch's requests are answered by their
+    `op`, but a hang-up or a proxy's text answers the whole batch. A `poll` response is the result of the
+    last queued acquire. Without any, the mailbox ends. `paths` shows how the client has acquired.
     """
 
-    def __init__(self, cluster="aa", **script):
+    def __init__(self, cluster="aa", features=(), **script):
         super().__init__()
         script = {"sessions": [(200, OPENED)], "acquire": [(200, GRANTED)], "close": [(200, {})], **script}
         self.requests, self.cluster, self.ended = [], cluster, threading.Event()
+        self.paths, self._script, self._features = set(), {"release": [(200, {})], **script}, features
+        self._results, self._queued, self._sessions = {}, None, itertools.count(1)
         outer = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             wbufsize = -1  # a response arrives at once, before the client sees that the clock has moved
 
             def do_POST(self):
-                action = self.path.rpartition("/")[2]
-                outer.requests.append(
-                    (action, json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-                )
-                outer.headers, responses = self.headers, script[action]
-                response = responses.pop(0) if len(responses) > 1 else responses[0]
-                if response := response() if callable(response) else response:
+                request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+                outer.headers = self.headers
+                if response := outer._respond(self.path.rpartition("/")[2], request):
                     body = json.dumps(response[1]).encode()
                     self.send_response(response[0])
                     self.send_header("Content-Length", len(body))
@@ -165,6 +168,49 @@ class Scripted(contextlib.ExitStack):
         self.callback(server.shutdown)
         self.callback(self.ended.set)
         self.address = f"127.0.0.1:{server.server_port}"
+
+    def _respond(self, action, request):
+        if action == "batch":
+            return self._batch(request["requests"])
+        if action == "poll":
+            return self._poll(request)
+        if action == "acquire":
+            self.paths.add("single")
+        response = self._next(action, request)
+        if self._features and response == (200, OPENED):
+            session, features = f"s{next(self._sessions)}", [*OPENED["features"], *self._features]
+            return 200, {**OPENED, "session": session, "features": features, "window": 1024}
+        return response
+
+    def _next(self, action, request):
+        self.requests.append((action, request))
+        responses = self._script[action]
+        response = responses.pop(0) if len(responses) > 1 else responses[0]
+        return response() if callable(response) else response
+
+    def _batch(self, requests):
+        self.paths.add("batch")
+        results = []
+        for request in requests:
+            key = request["session"], request["sequence"]
+            # A slow machine causes copies, which must not use up the script.
+            response = self._results.get(key) or self._next(request["op"], request)
+            if not response or isinstance(response[1], str):
+                return response
+            status, body = response
+            if status == 202:
+                self._queued = {"session": request["session"], "sequence": request["sequence"]}
+            elif status != 503:
+                self._results[key] = response
+            results.append({"status": status, **body})
+        return 200, {"results": results, "mailbox": "m"}
+
+    def _poll(self, request):
+        if "poll" not in self._script:
+            return 200, {"results": [], "ended": True}
+        status, body = self._next("poll", request)
+        results = [{**self._queued, "result": {"status": status, **body}}]
+        return 200, {"results": results, "ended": False, "position": request["after"] + 1}
 
     def freeze(self):
         self.ended.wait()

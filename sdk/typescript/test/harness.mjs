@@ -95,26 +95,70 @@ export const opened = [200, { session: "s", held_ms: 600_000, sequence: 2, featu
 export const granted = (held = 600_000, sequence = 4) => [200, `{"token":${TOKEN},"held_ms":${held},"sequence":${sequence}}`];
 export const failure = (status, reason) => [status, { reason, message: reason }];
 
+const textOf = (body) => (typeof body === "string" ? body : JSON.stringify(body));
+
+// Edits the text, because parsing it would round a token.
+const resultOf = ([status, body]) => textOf(body).replace(/^\{(?=(.))/, (_, following) => `{"status":${status}${following === "}" ? "" : ","}`);
+
 // Answers by the path's last word: with the listed responses in turn, and then the last again.
 // A response is [status, body], null to hang up, or a function that returns one of those.
-export async function scripted(t, script = {}) {
-  script = { sessions: [opened], acquire: [granted()], close: [[200, {}]], ...script };
+//
+// It is release 0.3, unless `features` adds to those of `opened`. A batch's requests are answered by their `op`,
+// but a hang-up or a proxy's text answers the whole batch. A `poll` response is the result of the last queued
+// acquire. Without any, the mailbox ends. `paths` shows how the client has acquired.
+export async function scripted(t, { features = [], ...script } = {}) {
+  script = { sessions: [opened], acquire: [granted()], release: [[200, {}]], close: [[200, {}]], ...script };
   const requests = [];
+  const settled = new Map(); // a slow machine causes copies, which must not use up the script
+  let sessions = 0;
+  let queued;
+
+  const next = (action, body) => {
+    requests.push({ action, body });
+    const response = script[action].length > 1 ? script[action].shift() : script[action][0];
+    return typeof response === "function" ? response() : response;
+  };
+  const batch = async (calls) => {
+    result.paths.add("batch");
+    const results = [];
+    for (const call of calls) {
+      const key = `${call.session} ${call.sequence}`;
+      const response = settled.get(key) ?? (await next(call.op, call));
+      if (!response || !textOf(response[1]).startsWith("{")) return response;
+      if (response[0] === 202) queued = call;
+      else if (response[0] !== 503) settled.set(key, response);
+      results.push(resultOf(response));
+    }
+    return [200, `{"results":[${results}],"mailbox":"m"}`];
+  };
+  const poll = async (body) => {
+    if (!script.poll) return [200, { results: [], ended: true }];
+    const late = `{"session":"${queued.session}","sequence":${queued.sequence},"result":${resultOf(await next("poll", body))}}`;
+    return [200, `{"results":[${late}],"ended":false,"position":${Number(body.after) + 1}}`];
+  };
+  const respond = async (action, body) => {
+    if (action === "batch") return batch(body?.requests ?? []);
+    if (action === "poll") return body && poll(body);
+    if (action === "acquire") result.paths.add("single");
+    const response = await next(action, body);
+    if (response !== opened || features.length === 0) return response;
+    return [200, { ...opened[1], session: `s${++sessions}`, features: [...opened[1].features, ...features], window: 1024 }];
+  };
+
   const server = createServer(async (request, response) => {
-    const action = request.url.split("/").at(-1);
-    requests.push({ action, body: await json(request).catch(() => {}) });
+    const content = await json(request).catch(() => {});
     result.headers = request.headers;
-    const next = script[action].length > 1 ? script[action].shift() : script[action][0];
-    const [status, body] = (typeof next === "function" ? await next() : next) ?? [];
+    const [status, body] = (await respond(request.url.split("/").at(-1), content)) ?? [];
     if (!status) return response.destroy();
     response.writeHead(status, { "Dlm-Cluster-Id": result.cluster });
-    response.end(typeof body === "string" ? body : JSON.stringify(body));
+    response.end(textOf(body));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close().closeAllConnections());
   const result = {
     address: `127.0.0.1:${server.address().port}`,
     cluster: "aa",
+    paths: new Set(),
     sent: (action) => requests.filter((r) => r.action === action).map((r) => r.body),
   };
   return result;
