@@ -156,7 +156,7 @@ func (l *Log) revoke(k *lockState, h *holdState, atOnce bool) {
 	if atOnce {
 		if s := l.Session(h.Session); s != nil {
 			u := unblocked{k.Name, h.Token, h.deadline, l.Index, h.lease}
-			s.unblocked = append(s.unblocked, u)
+			s.unblocked = append(l.unconfirmed(s), u) // Version 1 drops the expired ones here too
 			for _, token := range append(h.Former, h.Token) {
 				l.RevokedNow[token] = u
 			}
