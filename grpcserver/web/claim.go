@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/grpcserver/web/internal/numbering"
 )
 
 // An acquire without a sequence number may be a repeat, or may come from a second task that shares
@@ -34,7 +35,7 @@ const (
 type claim struct {
 	session   session // includes the key, so a made-up handle disturbs nobody
 	target    target
-	lead      uint64 // see numbers.currentEpoch
+	lead      uint64 // see Numbers.Epoch
 	supersede context.CancelFunc
 	done      chan struct{} // closed when the turn is over
 
@@ -103,7 +104,7 @@ func (t *claims) leave(k *claim) {
 func (h *Handler) acquireClaimed(c *call, s session, op *dlmv1.Acquire) (out *heldOut, err error) {
 	ctx, supersede := context.WithCancel(c)
 	defer supersede()
-	k := &claim{session: s, target: target{op.GetLock(), op.GetReplaces()}, lead: h.numbers.currentEpoch(), supersede: supersede}
+	k := &claim{session: s, target: target{op.GetLock(), op.GetReplaces()}, lead: h.numbers.Epoch(), supersede: supersede}
 	h.claims.enter(k, nil)
 	defer h.endTurn(context.WithoutCancel(c), k, withdrawTries)
 
@@ -128,7 +129,7 @@ func (h *Handler) endTurn(ctx context.Context, k *claim, tries int) {
 	}
 	if k.pending != nil {
 		time.AfterFunc(repeatTime, func() {
-			next := &claim{session: k.session, target: k.target, lead: h.numbers.currentEpoch(), supersede: func() {}}
+			next := &claim{session: k.session, target: k.target, lead: h.numbers.Epoch(), supersede: func() {}}
 			if h.claims.enter(next, k) {
 				_, _ = h.withdraw(ctx, next) // on failure, the acquire stays pending
 				h.endTurn(ctx, next, tries-1)
@@ -163,7 +164,7 @@ func (h *Handler) contend(ctx context.Context, k *claim, op *dlmv1.Acquire) (gra
 	if err != nil {
 		return grant{}, err
 	}
-	if isInternal(n) { // a caller's own number stays its own: it may repeat it and be told the grant
+	if numbering.IsInternal(n) { // a caller's own number stays its own: it may repeat it and be told the grant
 		k.pending = &attempt{op, n}
 		if g, err := h.resume(ctx, k); !unrelated(err) {
 			return g, err
@@ -209,7 +210,7 @@ func (h *Handler) begin(ctx context.Context, k *claim, op *dlmv1.Acquire) (grant
 
 // resume resends the pending acquire.
 func (h *Handler) resume(ctx context.Context, k *claim) (grant, error) {
-	a, _, err := h.sendAs(ctx, k.session, acquireOf(k.pending.op), k.pending.sequence)
+	a, _, err := h.numbers.SendAs(ctx, k.session.identity(), acquireOf(k.pending.op), k.pending.sequence)
 	if err != nil && !undecided(err) {
 		k.pending = nil
 	}

@@ -41,7 +41,7 @@ func (h *Handler) renewLock(c *call, in *renewIn) (*heldOut, error) {
 	}
 	out := &heldOut{Lock: c.name, Token: uint64(in.Token), Session: in.Session}
 	if out.HeldMS, err = h.left(c, min(leaseOf(m, renewed.GetSessionDeadline(), 0), limit)); err == nil {
-		out.Sequence, err = h.numbers.offer(c, h, s)
+		out.Sequence, err = h.numbers.Offer(c, s.identity())
 	}
 	return out, err
 }

@@ -186,6 +186,10 @@ var rules = []rule{
 		ours:   []string{api, "dlm/core", "dlm/replica", "dlm/grpcserver/internal/eventlog"},
 		theirs: []string{"github.com/prometheus/client_golang/"},
 	},
+	{
+		pkg: "dlm/grpcserver/web/internal/numbering", why: "it numbers requests to the lock table, and knows neither HTTP nor the node",
+		ours: []string{api}, theirs: []string{grpc + "/status"},
+	},
 	{pkg: budget, why: "it counts bytes, and does not know whose they are"},
 	{
 		pkg: "dlm/grpcserver/internal/intake", why: "it decodes messages, and knows neither the node nor the port",

@@ -1,0 +1,117 @@
+package numbering
+
+import (
+	"context"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// Send makes a new request of a session, and says when.
+func (t *Numbers) Send(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1.Answer, time.Duration, error) {
+	for tries := 8; ; {
+		a, sent, err := t.sendNext(ctx, s, r)
+		// The number is new here, so whatever else had it, this request was not carried out.
+		if !t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED, dlmv1.Reason_REASON_TOO_OLD) {
+			return a, sent, err
+		}
+		// Being overtaken costs no try, because other requests have made progress. Only a cancel
+		// can have TOO_OLD as its own result.
+		if r.GetCancel() != nil || t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED) {
+			tries--
+		}
+		if tries == 0 {
+			return a, sent, err
+		}
+		if _, err := t.ask(ctx, s); err != nil {
+			return nil, 0, err
+		}
+	}
+}
+
+// sendNext makes a request under the session's next number. If that is too far ahead of the lock
+// table, it lets the table catch up. The numbering must not go back instead: two equal requests
+// could get the same number, and the second would get the first one's answer and have no effect.
+func (t *Numbers) sendNext(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1.Answer, time.Duration, error) {
+	epoch := t.Epoch()
+	n, books, err := t.next(ctx, s)
+	if err != nil {
+		return nil, 0, err
+	}
+	if r.GetKeepAlive() != nil { // see Renew
+		r.Watermark = n - min(n-1, books)
+	}
+	var known, advancedFrom uint64 // the table's next number: when last asked, and last advanced
+	for {
+		a, sent, refusal := t.SendAs(ctx, s, r, n)
+		if !t.because(refusal, dlmv1.Reason_REASON_WINDOW_FULL) {
+			return a, sent, refusal
+		}
+		next, err := t.ask(ctx, s)
+		if err != nil {
+			return nil, 0, err
+		}
+		window := max(t.Window(s), 2)
+		switch {
+		case t.Epoch() != epoch: // another leader may have used n
+			return nil, 0, refusal
+		case next != known: // earlier requests are still arriving
+			known = next
+		case n < next+window || next == advancedFrom: // the window is really full
+			return nil, 0, refusal
+		case r.GetClose() != nil: // any number will do, and a revoked session cannot advance
+			return t.SendAs(ctx, s, r, next)
+		default:
+			advancedFrom = next
+			if err := t.advance(ctx, s, next-1+window); err != nil {
+				return nil, 0, err
+			}
+		}
+	}
+}
+
+// advance moves the lock table's window up to n, past numbers whose requests were refused before
+// the log. It sends a keep-alive under an even number, which no other keep-alive has.
+func (t *Numbers) advance(ctx context.Context, s Session, n uint64) error {
+	_, _, err := t.SendAs(ctx, s, keepAliveRequest(), n-n%2)
+	if t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED, dlmv1.Reason_REASON_TOO_OLD) {
+		return nil // another request has moved it
+	}
+	return err
+}
+
+// SendAs makes a request under a number, and says when.
+func (t *Numbers) SendAs(ctx context.Context, s Session, r *dlmv1.Request, n uint64) (*dlmv1.Answer, time.Duration, error) {
+	r.Session, r.Instance, r.Sequence = s.ID, s.Instance, n
+	began := t.Clock()
+	a, err := t.Call(ctx, r)
+	if err == nil {
+		t.noteLogged(s, n)
+	}
+	return a, began, err
+}
+
+// SendOnce makes a request under the caller's sequence number, or under a new one if that is 0. The
+// answer may be a replay, so it must not be used to compute a lease.
+func (t *Numbers) SendOnce(ctx context.Context, s Session, r *dlmv1.Request, n uint64) (a *dlmv1.Answer, err error) {
+	if n == 0 {
+		a, _, err = t.Send(ctx, s, r)
+		return a, err
+	}
+	t.Redeem(s, n)
+	a, _, err = t.SendAs(ctx, s, r, n)
+	return a, err
+}
+
+// Renew renews a session, and says until when it lasts and which of its locks are lost.
+//
+// Its request has a watermark, so that a lock that was revoked does not keep the deadline in the answer from moving on (see Answer in the
+// .proto file). That is right here: each caller is told of one lock, or of all that are lost.
+func (t *Numbers) Renew(ctx context.Context, s Session) (time.Duration, *dlmv1.Answer, error) {
+	a, sent, err := t.Send(ctx, s, keepAliveRequest())
+	return sent, a, err
+}
+
+func keepAliveRequest() *dlmv1.Request {
+	return &dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}}
+}
