@@ -50,7 +50,9 @@ type Numbers struct {
 }
 
 // New returns Numbers that know no session yet.
-func New(o Options) *Numbers { return &Numbers{Options: o} }
+func New(o Options) *Numbers {
+	return &Numbers{Options: o, of: map[uint64]*counter{}, sweepAt: fewNumbered}
+}
 
 // Forget discards all cached numbers. Call it when this server loses leadership, before it can lead again.
 func (t *Numbers) Forget() {
@@ -77,14 +79,17 @@ func (t *Numbers) Epoch() uint64 {
 	return t.epoch
 }
 
+// counter is the numbering of one session.
 type counter struct {
-	last   uint64
-	logged uint64 // the highest number that the lock table is known to have seen
-	unsent uint64 // the number offered last, until a request brings it back
-	window uint64 // of the session
-	used   time.Duration
+	last    uint64
+	logged  uint64 // the highest number that the lock table is known to have seen
+	settled uint64 // the highest number that is known to have its final result, or 0
+	unsent  uint64 // the number offered last, until a request brings it back
+	window  uint64 // of the session
+	started bool   // an Open or an Attach has told where the numbers continue
+	used    time.Duration
 
-	logging chan struct{} // holds a value while a keep-alive for an offer is in flight
+	logging chan struct{} // holds a value while a request that logs an offer is in flight
 }
 
 const (
@@ -101,25 +106,25 @@ func (t *Numbers) next(ctx context.Context, s Session) (n, books uint64, err err
 }
 
 // Offer returns a number for a later request of the caller. If a later leader could offer it again, a
-// keep-alive first takes the lock table past it. If that is refused, as on a full disk, it is offered anyway:
-// the request has taken effect, and after any error but 503 its caller would send it under a new number.
+// request first takes the lock table past it. If that is refused, as on a full disk, it is offered anyway:
+// the caller's request has taken effect, and after any error but 503 the caller would send it under a new number.
 func (t *Numbers) Offer(ctx context.Context, s Session) (uint64, error) {
 	epoch := t.Epoch()
 	n, _, err := t.draw(ctx, s, false)
-	if err != nil || !t.needsKeepAlive(s, n) {
+	if err != nil || !t.needsLogging(s, n) {
 		return n, err
 	}
 	err = t.logPast(ctx, s, n)
 	switch {
 	case t.Undecided(err):
 		return 0, err
-	case t.Epoch() != epoch: // the keep-alive may have had a lower number
+	case t.Epoch() != epoch: // the request may have had a lower number
 		return 0, t.NotLeader
 	}
 	return n, nil
 }
 
-// logPast takes the lock table far enough that a later leader skips n. A session has one such keep-alive
+// logPast takes the lock table far enough that a later leader skips n. A session has one such request
 // in flight at a time. If the next one succeeds, it serves all offers that have waited for it.
 func (t *Numbers) logPast(ctx context.Context, s Session, n uint64) error {
 	t.mu.Lock()
@@ -134,32 +139,55 @@ func (t *Numbers) logPast(ctx context.Context, s Session, n uint64) error {
 	case <-ctx.Done():
 		return status.FromContextError(ctx.Err()).Err()
 	}
-	if !t.needsKeepAlive(s, n) {
+	if !t.needsLogging(s, n) {
 		return nil
 	}
-	_, _, err := t.Renew(ctx, s)
+	// Send would repeat it after TOO_OLD, although that shows that the table has seen the number.
+	_, _, err := t.sendNext(ctx, s, t.emptyRequest(x))
 	return err
 }
 
+// emptyRequest returns a request that only takes a number to the log. A leader delays a keep-alive, so
+// that many sessions share an entry. The cancel of a settled request has no effect either, and joins
+// the next batch. Quotas, overload and a nearly full disk spare both.
+func (t *Numbers) emptyRequest(x *counter) *dlmv1.Request {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if x.settled == 0 { // any other number may belong to an acquire that waits
+		return keepAliveRequest()
+	}
+	return &dlmv1.Request{Op: &dlmv1.Request_Cancel{Cancel: &dlmv1.Cancel{Sequence: x.settled}}}
+}
+
 // minGuardedWindow is the smallest window in which ask skips a caller's next number. In a smaller one,
-// every offer would need a keep-alive, which would soon discard the results that callers may repeat.
+// every offer would need a request, which would soon discard the results that callers may repeat.
 const minGuardedWindow = 32
 
-// needsKeepAlive reports whether n is beyond the numbers that a later leader is certain to skip.
-func (t *Numbers) needsKeepAlive(s Session, n uint64) bool {
+// needsLogging reports whether n is beyond the numbers that a later leader is certain to skip.
+func (t *Numbers) needsLogging(s Session, n uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x := t.of[s.ID]
-	return x == nil || x.window >= minGuardedWindow && n > x.logged+skipOf(x.window)
+	return x == nil || !x.started || x.window >= minGuardedWindow && n > x.logged+skipOf(x.window)
 }
 
-// noteLogged records that the lock table has seen a request with the number n.
-func (t *Numbers) noteLogged(s Session, n uint64) {
+// noteSettled records that the lock table has given the request with the number n its final result.
+func (t *Numbers) noteSettled(s Session, n uint64, now time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if x := t.of[s.ID]; x != nil {
-		x.logged, x.last = max(x.logged, n), max(x.last, n)
+	x := t.counterOf(s, now)
+	x.settled, x.logged, x.last = max(x.settled, n), max(x.logged, n), max(x.last, n)
+}
+
+// counterOf returns a session's counter, and adds it if there is none. The caller holds t.mu.
+func (t *Numbers) counterOf(s Session, now time.Duration) *counter {
+	x := t.of[s.ID]
+	if x == nil {
+		t.sweep(now)
+		x = &counter{used: now, logging: make(chan struct{}, 1)}
+		t.of[s.ID] = x
 	}
+	return x
 }
 
 func (t *Numbers) draw(ctx context.Context, s Session, internal bool) (n, books uint64, err error) {
@@ -177,7 +205,7 @@ func (t *Numbers) take(s Session, now time.Duration, internal bool) (n, books ui
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x := t.of[s.ID]
-	if x == nil {
+	if x == nil || !x.started {
 		return 0, 0, false
 	}
 	if x.last++; IsInternal(x.last) != internal {
@@ -240,15 +268,8 @@ func (t *Numbers) record(s Session, a *dlmv1.Answer, skip, epoch uint64, now tim
 	if epoch != t.epoch {
 		return false
 	}
-	if t.of == nil {
-		t.of, t.sweepAt = map[uint64]*counter{}, fewNumbered
-	}
-	x := t.of[s.ID]
-	if x == nil {
-		t.sweep(now)
-		x = &counter{logging: make(chan struct{}, 1)}
-		t.of[s.ID] = x
-	}
+	x := t.counterOf(s, now)
+	x.started = true
 	x.last = max(x.last, a.GetNextSequence()-1+skip)
 	x.logged = max(x.logged, a.GetNextSequence()-1)
 	x.window, x.used = a.GetLimit(), now

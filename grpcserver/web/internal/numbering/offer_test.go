@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -173,5 +174,62 @@ func TestConcurrentOffersShareRequests(t *testing.T) {
 				t.Errorf("%d offers take %d calls, want 2", count, x.calls)
 			}
 		})
+	}
+}
+
+// A leader delays keep-alives, and commits other requests at once.
+func TestConcurrentRequestsWaitForNoKeepAlive(t *testing.T) {
+	const commitTime, keepAliveDelay = time.Millisecond, 100 * time.Millisecond
+	for _, newLeader := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			x := newTable(t, 1024)
+			x.arrive = func(r *dlmv1.Request) {
+				if r.GetKeepAlive() != nil {
+					time.Sleep(keepAliveDelay)
+				}
+				time.Sleep(commitTime)
+			}
+			offers := make([]uint64, 100)
+			round := func() {
+				began := time.Now()
+				var tasks sync.WaitGroup
+				for i := range offers {
+					tasks.Go(func() {
+						x.send(x.acquire(), offers[i])
+						offers[i] = x.offer()
+					})
+				}
+				tasks.Wait()
+				if took := time.Since(began); took >= keepAliveDelay {
+					t.Errorf("the requests take %v (new leader: %t)", took, newLeader)
+				}
+			}
+			round() // without numbers
+			if newLeader {
+				x.numbers.Forget()
+			}
+			round()
+		})
+	}
+}
+
+// The highest logged number belongs to an acquire that waits.
+func TestLoggingAnOfferCancelsNoWaiter(t *testing.T) {
+	for _, settled := range []bool{false, true} {
+		x := newTable(t, 1024)
+		first, second := x.offer(), x.offer()
+		holder, _ := x.open(2)
+		op := x.acquire().Op
+		x.apply(&dlmv1.Request{Session: holder.ID, Instance: holder.Instance, Sequence: 1, Op: op})
+		waiter := &dlmv1.Request{Session: x.session.ID, Instance: x.session.Instance, Sequence: second, Op: op}
+		x.core.Apply(x.core.Index()+1, x.core.Now()+1, []*dlmv1.Request{waiter})
+		x.numbers.Forget()
+		if settled {
+			x.send(x.acquire(), first)
+		}
+		n := x.offer()
+		if a, queued := x.core.Lookup(waiter); queued == nil || x.highest < n {
+			t.Errorf("it offers %d and has logged %d; the waiter has the answer %v", n, x.highest, a)
+		}
 	}
 }

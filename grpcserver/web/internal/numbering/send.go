@@ -85,8 +85,8 @@ func (t *Numbers) SendAs(ctx context.Context, s Session, r *dlmv1.Request, n uin
 	r.Session, r.Instance, r.Sequence = s.ID, s.Instance, n
 	began := t.Clock()
 	a, err := t.Call(ctx, r)
-	if err == nil {
-		t.noteLogged(s, n)
+	if err == nil || t.because(err, dlmv1.Reason_REASON_TOO_OLD) {
+		t.noteSettled(s, n, began)
 	}
 	return a, began, err
 }
