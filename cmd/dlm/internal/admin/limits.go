@@ -34,7 +34,7 @@ var limitDescriptions = map[string]string{
 	"locks":             "locks that are held, waited for or in lock-delay",
 	"holds-per-session": "locks that one session may hold",
 	"waiters-per-lock":  "length of one lock's queue",
-	"window":            "unanswered requests of one session",
+	"window":            "unanswered requests of one session; below 32, HTTP may offer a number twice",
 	"name-bytes":        "length of a lock's or a file's name",
 	"value-bytes":       "length of the value that a holder shows",
 	"text-bytes":        "length of a session's label or of a revoke's reason",
