@@ -144,6 +144,9 @@ func (t *Numbers) logPast(ctx context.Context, s Session, n uint64) error {
 	}
 	// Send would repeat it after TOO_OLD, although that shows that the table has seen the number.
 	_, _, err := t.sendNext(ctx, s, t.emptyRequest(x))
+	if t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED) { // the other request may never reach the log
+		_, _, err = t.Renew(ctx, s)
+	}
 	return err
 }
 

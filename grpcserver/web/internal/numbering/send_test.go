@@ -8,7 +8,7 @@ import (
 
 const smallWindow = 8
 
-// Of two equal requests, one is delayed while the other is too far ahead. Neither gets the other's answer.
+// A request that is too far ahead takes no number that a delayed request may still use.
 func TestNumberIsNotGivenOutTwice(t *testing.T) {
 	x := newTable(t, smallWindow)
 	drawn := x.drawUnsent(3 * smallWindow)
