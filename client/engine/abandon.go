@@ -69,11 +69,11 @@ func (e *Engine) abandon(c *call, why error) {
 	}
 	switch {
 	case c.kind == callLock && r == nil:
-		e.sessions[c.session].leaveQueue(e.now, c)
+		e.sessions[c.session].leaveQueue(c)
 	case c.kind == callChange && r == nil:
 		e.sessions[c.session].removeDeferred(c)
 	case c.kind == callLock, c.kind == callChange:
-		r.s.abandonAcquire(e.now, r)
+		r.s.abandonAcquire(r)
 	case c.kind == callOpen && r.sent:
 		// The session may exist. It is closed if the answer still arrives, and otherwise expires.
 		r.call = nil
@@ -109,13 +109,13 @@ func (s *session) abandonSent(r *request) {
 
 // abandonAcquire withdraws an acquire. One that was sent is cancelled, and released if it turns out
 // to have been granted. It is not sent again, but stays awaited until its outcome is known.
-func (s *session) abandonAcquire(now time.Duration, r *request) {
+func (s *session) abandonAcquire(r *request) {
 	r.call = nil
 	if r.state == stateDone {
 		return // a granted change, which the next Flush applies
 	}
 	if !r.sent {
-		s.dropUnsentAcquire(now, r)
+		s.dropUnsentAcquire(r)
 		return
 	}
 	s.e.timers.disarm(&r.timer)
@@ -124,10 +124,9 @@ func (s *session) abandonAcquire(now time.Duration, r *request) {
 		Op: &dlmv1.Request_Cancel{Cancel: &dlmv1.Cancel{Sequence: r.sequence}},
 	}}
 	s.submit(r.cancel)
-	s.serveQueuesOf(now, r)
 }
 
-func (s *session) dropUnsentAcquire(now time.Duration, r *request) {
+func (s *session) dropUnsentAcquire(r *request) {
 	s.remove(r)
 	if r.replaces != nil {
 		s.onChangeFailed(r)
@@ -136,13 +135,11 @@ func (s *session) dropUnsentAcquire(now time.Duration, r *request) {
 	for _, sl := range r.allSlots() {
 		sl.acquiring = nil
 	}
-	for _, sl := range r.allSlots() {
-		s.startNext(now, sl)
-	}
+	s.settleSlots(r)
 }
 
 // onCancelAnswer handles the outcome of an abandoned acquire, which the answer to its cancel reports.
-func (s *session) onCancelAnswer(now time.Duration, r *request, a *dlmv1.Answer) {
+func (s *session) onCancelAnswer(r *request, a *dlmv1.Answer) {
 	acquire := r.target
 	if acquire.state == stateDone {
 		return // its own answer came first
@@ -163,14 +160,12 @@ func (s *session) onCancelAnswer(now time.Duration, r *request, a *dlmv1.Answer)
 		if granted {
 			s.releaseSlots(acquire.slots, a.GetHolds())
 		}
-		for _, sl := range acquire.slots {
-			s.startNext(now, sl)
-		}
+		s.settleSlots(acquire)
 	default:
 		acquire.slot.endAcquire()
 		if granted {
 			s.releaseSlot(acquire.slot, a.GetToken())
 		}
-		s.startNext(now, acquire.slot)
+		s.settleSlot(acquire.slot)
 	}
 }

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"slices"
-	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
@@ -25,24 +24,22 @@ const (
 	behindOwnShare = 8
 )
 
-// behindOwnLimit counts a session's unanswered acquires with Acquire.behind_own.
-type behindOwnLimit struct {
-	active int
-	// waiting are the locks whose next call waits for room, oldest first. That call may have ended.
-	waiting []*lock
+func (s *session) roomBehindOwn() bool { return s.behindOwn < s.window/behindOwnShare }
+
+// yieldsRoom reports whether a new call would take room that a queued call may be waiting for. It then
+// takes its turn in the next Flush.
+func (s *session) yieldsRoom(l *lock, a *dlmv1.Acquire) bool {
+	return len(s.e.queues) > 0 && !isTry(a) && !s.canAcquire(l, a)
 }
 
-func (s *session) roomBehindOwn() bool { return s.behindOwn.active < s.window/behindOwnShare }
-
 // canQueueBehindOwn reports whether a call, which is next for a lock, can be sent with
-// Acquire.behind_own now. If only the session's bound prevents that, the lock is served again when
-// there is room.
+// Acquire.behind_own now.
 func (s *session) canQueueBehindOwn(l *lock, c *call) bool {
-	if s.e.batchVersion < behindOwnVersion || c.staysLocal || isTry(c.acquire) {
+	if s.e.batchVersion < behindOwnVersion || !s.roomBehindOwn() || c.staysLocal || isTry(c.acquire) {
 		return false
 	}
 	ahead := 0
-	for _, sl := range l.slots() {
+	for sl := range l.eachSlot {
 		switch r := sl.acquiring; {
 		case r == nil || r.call == nil:
 		case c.reentrant:
@@ -53,56 +50,13 @@ func (s *session) canQueueBehindOwn(l *lock, c *call) bool {
 			ahead++
 		}
 	}
-	if ahead >= maxBehindOwn {
-		return false
-	}
-	if !s.roomBehindOwn() {
-		s.awaitRoom(l)
-		return false
-	}
-	return true
-}
-
-// awaitRoom lists a lock as waiting for the session's bound, unless it is listed.
-func (s *session) awaitRoom(l *lock) {
-	if l.needExtras().awaitsRoom {
-		return
-	}
-	limit := &s.behindOwn
-	if len(limit.waiting) > 2*len(s.locks) {
-		deleted := func(o *lock) bool { return s.locks[o.name] != o }
-		limit.waiting = slices.DeleteFunc(limit.waiting, deleted)
-	}
-	l.extras.awaitsRoom = true
-	limit.waiting = append(limit.waiting, l)
-}
-
-// endBehindOwn passes the room of an acquire that has ended to the lock that has waited longest.
-func (s *session) endBehindOwn() {
-	limit := &s.behindOwn
-	limit.active--
-	for len(limit.waiting) > 0 && s.roomBehindOwn() {
-		l := limit.waiting[0]
-		limit.waiting[0] = nil
-		limit.waiting = limit.waiting[1:]
-		l.extras.awaitsRoom = false
-		s.serveQueue(s.e.now, l)
-	}
+	return ahead < maxBehindOwn
 }
 
 // learnVersion takes the cluster's batch version from a hello. When an upgrade is complete, the calls
 // in the local queues move to the server.
-func (e *Engine) learnVersion(now time.Duration, hello *dlmv1.Hello) {
-	if hello.GetBatchVersion() <= e.batchVersion {
-		return
-	}
-	e.batchVersion = hello.GetBatchVersion()
-	for _, id := range sortedKeys(e.sessions) {
-		s := e.sessions[id]
-		for _, name := range sortedKeys(s.locks) {
-			s.serveQueue(now, s.locks[name])
-		}
-	}
+func (e *Engine) learnVersion(hello *dlmv1.Hello) {
+	e.batchVersion = max(e.batchVersion, hello.GetBatchVersion())
 }
 
 // refusedBehindOwn reports whether an acquire with Acquire.behind_own has failed for a reason that

@@ -27,6 +27,7 @@ type call struct {
 	reentrant   bool // see Engine.Reenter
 	staysLocal  bool // it is not sent with Acquire.behind_own again
 	session     uint64
+	refusedFor  uint64 // the token of the session's hold for which the server last refused it, or 0
 	started     time.Duration
 	deadline    timer
 	waitTimeout timer          // armed while a Lock or a Change waits in the client
@@ -103,7 +104,7 @@ func (e *Engine) complete(c *call, done Completion) {
 
 func (c *call) expire(e *Engine, now time.Duration, t *timer) {
 	if t == &c.waitTimeout {
-		e.onWaitTimeout(now, c)
+		e.onWaitTimeout(c)
 		return
 	}
 	e.abandon(c, fmt.Errorf("%w after %v", ErrDeadline, now-c.started))

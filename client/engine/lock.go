@@ -17,6 +17,7 @@ type lock struct {
 	queue   []*call // Lock calls that wait for a slot, oldest first
 	primary slot
 	extras  *lockExtras // nil until needed, which keeps the usual lock small
+	listed  bool        // it is in Engine.queues
 }
 
 // lockExtras is the state that only several acquires, mode changes and reordered answers need.
@@ -30,8 +31,6 @@ type lockExtras struct {
 	changes []*request
 	// deferred waits for the outcome of those changes.
 	deferred []deferred
-	// awaitsRoom is set while behindOwnLimit.waiting lists the lock.
-	awaitsRoom bool
 }
 
 // slot follows one acquire until its hold has ended on the server. It is in one of four states.
@@ -63,6 +62,33 @@ func (s *session) lockOf(name string) *lock {
 	return l
 }
 
+// deleteIfUnused deletes a lock that the session no longer needs.
+func (s *session) deleteIfUnused(l *lock) {
+	// A late answer may refer to a lock that was deleted, and whose name is in use again.
+	if len(l.queue) == 0 && l.idle() && s.locks[l.name] == l {
+		delete(s.locks, l.name)
+	}
+}
+
+// settleSlot follows the end of a slot's acquire or release. Reentrant calls join a new hold, and a free
+// slot is removed.
+func (s *session) settleSlot(sl *slot) {
+	switch {
+	case sl.held != nil:
+		s.reenterQueued(sl.lock)
+	case !sl.busy():
+		sl.lock.removeSlot(sl)
+		s.deleteIfUnused(sl.lock)
+	}
+}
+
+// settleSlots settles the slots of an acquire that has ended.
+func (s *session) settleSlots(r *request) {
+	for _, sl := range r.allSlots() {
+		s.settleSlot(sl)
+	}
+}
+
 func (l *lock) needExtras() *lockExtras {
 	if l.extras == nil {
 		l.extras = &lockExtras{}
@@ -78,6 +104,18 @@ func (l *lock) slots() []*slot {
 		return []*slot{&l.primary}
 	}
 	return append([]*slot{&l.primary}, l.extras.slots...)
+}
+
+// eachSlot iterates over the slots without allocating. The caller must not add or remove any.
+func (l *lock) eachSlot(yield func(*slot) bool) {
+	if !yield(&l.primary) || l.extras == nil {
+		return
+	}
+	for _, sl := range l.extras.slots {
+		if !yield(sl) {
+			return
+		}
+	}
 }
 
 // freeSlot returns the primary slot if it is free, and otherwise adds a slot.

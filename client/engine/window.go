@@ -106,7 +106,7 @@ func (s *session) remove(r *request) {
 	admitted := r.state != stateWaiting
 	s.e.retire(r)
 	if r.behindOwn {
-		defer s.endBehindOwn()
+		s.behindOwn--
 	}
 	if !admitted {
 		s.waiting[r.class] = slices.DeleteFunc(s.waiting[r.class], func(o *request) bool { return o == r })

@@ -158,6 +158,9 @@ func (c *Client) receive(now time.Duration, conn uint64, frame []byte, late bool
 func (c *Client) Flush() {
 	for rounds := 0; ; rounds++ {
 		effects := c.Engine.Flush(c.LocalTime())
+		if lock, found := c.Engine.Overlooked(); found {
+			c.cluster.Fail("L1", "client %d leaves a call for %q waiting, although it could be sent", c.id, lock)
+		}
 		if c.freezeFor > 0 && len(effects.Frames) > 0 {
 			c.freeze(effects)
 			return
