@@ -24,10 +24,12 @@ const (
 type call struct {
 	id          Call
 	kind        callKind
-	reentrant   bool // see Engine.Reenter
-	staysLocal  bool // it is not sent with Acquire.behind_own again
+	reentrant   bool   // see Engine.Reenter
+	staysLocal  bool   // it is not sent with Acquire.behind_own again
+	blockedBy   uint16 // the index in Acquire.also of the lock that last kept it waiting
 	session     uint64
 	refusedFor  uint64 // the token of the session's hold for which the server last refused it, or 0
+	refusedAt   time.Duration
 	started     time.Duration
 	deadline    timer
 	waitTimeout timer          // armed while a Lock or a Change waits in the client

@@ -59,6 +59,27 @@ func TestCallRefusedForInheritedLossFollowsItsConfirmation(t *testing.T) {
 	}
 }
 
+// The server ends the revoked hold by itself, even if the application never confirms its loss.
+func TestCallRefusedForInheritedLossTriesAgainAfterARenewal(t *testing.T) {
+	for name, also := range map[string][]string{"one lock": nil, "two locks": {"z"}} {
+		t.Run(name, func(t *testing.T) {
+			s := newScript(t, Config{})
+			id := s.inheritLoss()
+			s.e.Lock(s.now, 0, id, &dlmv1.Acquire{Lock: "y", Also: also, Mode: dlmv1.Mode_MODE_SHARED})
+			s.logged(id, s.wantAcquireOf("y"), refusalForInheritedLoss())
+			s.now += 4 * time.Second
+			for _, r := range s.requests() {
+				if r.GetKeepAlive() == nil {
+					t.Fatalf("got %v, want only keep-alives", r)
+				}
+				s.logged(r.GetSession(), r, &dlmv1.Answer{})
+			}
+			s.logged(id, s.wantAcquireOf("y"), refusalForInheritedLoss())
+			s.wantNoRequests()
+		})
+	}
+}
+
 func TestTryRefusedForInheritedLossFails(t *testing.T) {
 	s := newScript(t, Config{})
 	id := s.inheritLoss()

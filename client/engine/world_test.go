@@ -156,6 +156,9 @@ func (c *client) clock() time.Duration {
 func (c *client) flush() {
 	w := c.w
 	fx := c.e.Flush(c.clock())
+	if lock, found := c.e.Overlooked(); found {
+		w.t.Fatalf("a call for %q waits in the client, but could be sent", lock)
+	}
 	for _, conn := range fx.Close {
 		c.hangUp(conn)
 	}
