@@ -1,11 +1,12 @@
 package client
 
 import (
-	"regexp"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"dlm/internal/lazy"
 )
 
 // gRPC turns the errors of its resolver, dialer and credentials into the text of an UNAVAILABLE
@@ -14,17 +15,17 @@ import (
 
 var (
 	// The prefix is not enough: an interrupted handshake, as when a server loses leadership, has it too.
-	grpcTLSFailure = regexp.MustCompile("authentication handshake failed: .*(tls: |x509: |the server does not encrypt)")
+	grpcTLSFailure = lazy.Regexp("authentication handshake failed: .*(tls: |x509: |the server does not encrypt)")
 	// grpcOwn matches the statuses that gRPC makes up, which no server has sent.
-	grpcOwn = regexp.MustCompile(`connection error: |^error reading from server|^name resolver error|^dns: |` +
+	grpcOwn = lazy.Regexp(`connection error: |^error reading from server|^name resolver error|^dns: |` +
 		`^closing transport|^transport is closing|^the connection is draining|^unexpected HTTP status`)
-	grpcWrapping = regexp.MustCompile(`^.*connection error: desc = "(?:transport: )?` +
+	grpcWrapping = lazy.Regexp(`^.*connection error: desc = "(?:transport: )?` +
 		`(?:Error while dialing: (?:dial \w+ \S+ connect: )?|authentication handshake failed: )?(.*)"`)
 )
 
 // isGRPCTLSFailure reports whether gRPC's handshake failed because of a certificate.
 func isGRPCTLSFailure(err error) bool {
-	return status.Code(err) == codes.Unavailable && grpcTLSFailure.MatchString(err.Error())
+	return status.Code(err) == codes.Unavailable && grpcTLSFailure().MatchString(err.Error())
 }
 
 // isGRPCDialFailure reports whether gRPC could not open a connection.
@@ -34,10 +35,10 @@ func isGRPCDialFailure(err error) bool {
 
 // grpcOwnFailure classifies a status that comes from gRPC itself.
 func grpcOwnFailure(st *status.Status) (_ Cause, detail string, ok bool) {
-	if st.Code() != codes.Unavailable || !grpcOwn.MatchString(st.Message()) {
+	if st.Code() != codes.Unavailable || !grpcOwn().MatchString(st.Message()) {
 		return 0, "", false
 	}
-	detail = grpcWrapping.ReplaceAllString(st.Message(), "$1")
+	detail = grpcWrapping().ReplaceAllString(st.Message(), "$1")
 	switch {
 	case strings.HasPrefix(detail, errHandshakeRefused.Error()):
 		return CauseTLSVersion, detail, true

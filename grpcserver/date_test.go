@@ -112,7 +112,7 @@ var dated = map[string]string{
 
 func TestNothingElseUsesTheWallClock(t *testing.T) {
 	found := map[string]bool{}
-	for _, pattern := range []string{"*.go", "web/*.go", "internal/*/*.go"} {
+	for _, pattern := range []string{"*.go", "web/*.go", "offline/*.go", "internal/*/*.go"} {
 		names, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"dlm/cmd/dlm/internal/program"
 	"dlm/cmd/internal/origin"
+	"dlm/internal/lazy"
 )
 
 // With the build tag man, the program only writes the man pages to the directory in its argument. The
@@ -29,11 +30,11 @@ func init() {
 	os.Exit(0)
 }
 
-var indented = regexp.MustCompile(`(?m)(?:^ {2,}\S.*\n?)+`)
+var indented = lazy.Regexp(`(?m)(?:^ {2,}\S.*\n?)+`)
 
 // forMarkdown turns indented help lines into code blocks, so that man pages keep their layout.
 func forMarkdown(cmd *cobra.Command) {
-	cmd.Long = indented.ReplaceAllStringFunc(cmd.Long, func(lines string) string {
+	cmd.Long = indented().ReplaceAllStringFunc(cmd.Long, func(lines string) string {
 		return "\n" + regexp.MustCompile(`(?m)^ `).ReplaceAllString(lines, "     ") + "\n"
 	})
 	for _, c := range cmd.Commands() {

@@ -14,9 +14,9 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"dlm/internal/lazy"
 	"dlm/internal/textfile"
 )
 
@@ -113,7 +113,7 @@ func readPEM(name string) ([]byte, error) {
 	return text, nil
 }
 
-var certificateBorder = regexp.MustCompile(`(BEGIN|END) [A-Z0-9 ]*CERTIFICATE-`)
+var certificateBorder = lazy.Regexp(`(BEGIN|END) [A-Z0-9 ]*CERTIFICATE-`)
 
 // readCertificates fails unless it understands every certificate in the file. One that was skipped
 // would show only later, as clients that are refused.
@@ -131,7 +131,7 @@ func readCertificates(name string) (all []*x509.Certificate, text []byte, err er
 		}
 		all = append(all, c)
 	}
-	switch found := (len(certificateBorder.FindAll(text, -1)) + 1) / 2; {
+	switch found := (len(certificateBorder().FindAll(text, -1)) + 1) / 2; {
 	case found > len(all):
 		return nil, nil, fmt.Errorf("%s: only %d of its %d certificates can be read; one is truncated, corrupt or not plain PEM", name, len(all), found)
 	case len(all) > 0:

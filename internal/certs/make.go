@@ -22,6 +22,7 @@ import (
 	"time"
 	"unicode"
 
+	"dlm/internal/lazy"
 	"dlm/internal/wholefile"
 )
 
@@ -206,7 +207,7 @@ func fileName(name string) string {
 	return strings.Trim(regexp.MustCompile(`[^A-Za-z0-9.-]+`).ReplaceAllString(rest, "-"), ".-")
 }
 
-var hostName = regexp.MustCompile(`^(\*\.)?[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*$`)
+var hostName = lazy.Regexp(`^(\*\.)?[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*$`)
 
 func addHosts(t *x509.Certificate, hosts []string) error {
 	seen := map[string]bool{}
@@ -226,7 +227,7 @@ func addHosts(t *x509.Certificate, hosts []string) error {
 		if _, _, err := net.SplitHostPort(h); err == nil {
 			return fmt.Errorf("host %q: omit the port, because a certificate covers all ports of a host", h)
 		}
-		if !hostName.MatchString(h) {
+		if !hostName().MatchString(h) {
 			return fmt.Errorf("host %q is not a valid host name or IP address", h)
 		}
 		t.DNSNames = append(t.DNSNames, h)

@@ -1,16 +1,16 @@
 // Package jwttext finds JWTs in text, so that no message repeats one.
 package jwttext
 
-import "regexp"
+import "dlm/internal/lazy"
 
 // object is how a JSON object begins in base64url: a brace, and then a quote, a space or a line end.
 const object = `(?:eyJ|eyA|ewo|ew0)`
 
 // jwt also matches a token that has lost its end.
-var jwt = regexp.MustCompile(object + `[\w-]{12,}\.` + object + `[\w-]*(?:\.[\w-]*)?`)
+var jwt = lazy.Regexp(object + `[\w-]{12,}\.` + object + `[\w-]*(?:\.[\w-]*)?`)
 
 // Contains reports whether the text contains a JWT.
-func Contains(text string) bool { return jwt.MatchString(text) }
+func Contains(text string) bool { return jwt().MatchString(text) }
 
 // Redact replaces each JWT. The replacement needs no quoting.
-func Redact(text string) string { return jwt.ReplaceAllLiteralString(text, "eyJ[redacted]") }
+func Redact(text string) string { return jwt().ReplaceAllLiteralString(text, "eyJ[redacted]") }

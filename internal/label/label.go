@@ -11,9 +11,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"dlm/internal/lazy"
 )
 
 // The libraries cut the two names to these lengths.
@@ -84,16 +85,16 @@ type Process struct {
 }
 
 var (
-	libraryForm = regexp.MustCompile(`^(?s:(.*) )?(\S+) pid (\d+)$`)
-	commandForm = regexp.MustCompile(`^(?s:(.*?) )??(?:\(under session ([\d, ]+)\) )?([^\s/]+)/(\d+)$`)
+	libraryForm = lazy.Regexp(`^(?s:(.*) )?(\S+) pid (\d+)$`)
+	commandForm = lazy.Regexp(`^(?s:(.*?) )??(?:\(under session ([\d, ]+)\) )?([^\s/]+)/(\d+)$`)
 )
 
 // Parse reads a default label. It returns false for any other.
 func Parse(text string) (Process, bool) {
-	if m := libraryForm.FindStringSubmatch(text); m != nil {
+	if m := libraryForm().FindStringSubmatch(text); m != nil {
 		return Process{Program: m[1], Host: m[2], PID: m[3]}, true
 	}
-	m := commandForm.FindStringSubmatch(text)
+	m := commandForm().FindStringSubmatch(text)
 	if m == nil {
 		return Process{}, false
 	}

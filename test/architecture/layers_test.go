@@ -37,6 +37,9 @@ func checkImports(fset *token.FileSet, file *ast.File, r rule) []finding {
 
 // importAllowed says what is wrong with an import, and why; two empty strings if nothing is.
 func importAllowed(r rule, path string) (what, why string) {
+	if path == lazy {
+		path = "regexp" // it only postpones the compilation
+	}
 	name := strings.TrimSuffix(strings.TrimPrefix(r.pkg, "dlm/"), "/...")
 	first, _, _ := strings.Cut(path, "/")
 	switch {

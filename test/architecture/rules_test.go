@@ -42,6 +42,7 @@ const (
 	labels   = "dlm/internal/label"
 	deadlock = "dlm/internal/deadlock"
 	memberid = "dlm/internal/memberid"
+	lazy     = "dlm/internal/lazy"
 	memnet   = "dlm/internal/memnet"
 	testhook = "dlm/internal/testhook"
 )
@@ -153,6 +154,11 @@ var rules = []rule{
 	{
 		pkg: "dlm/grpcserver/stalltext", why: "the server and the command line describe a stall in the same words",
 		ours: []string{memberid, api},
+	},
+	{pkg: "dlm/grpcserver/readiness", why: "dlm asks the question without linking the server"},
+	{
+		pkg: "dlm/grpcserver/offline", why: "dlm works on data directories without linking the server",
+		ours: []string{api, "dlm/core", "dlm/grpcserver/internal/datadir", "dlm/replica", "dlm/replica/backup", "dlm/wal", "dlm/wal/osfs"},
 	},
 	{
 		pkg: "dlm/replica/admission", why: "whether a data directory may serve is decided from hellos alone",
@@ -293,6 +299,7 @@ var rules = []rule{
 		pkg: "dlm/core/internal/claims", why: "the queue rule of named pools knows neither sessions nor messages",
 		ours: []string{named, "dlm/core/internal/container"}, pure: true,
 	},
+	{pkg: lazy, why: "any package may import it"},
 	{pkg: memnet, why: "it carries bytes, and does not know who sends them"},
 	{pkg: testhook, why: "both the client and dlmtest import it"},
 	{pkg: reach, why: "it connects to an address, and does not know what listens there"},

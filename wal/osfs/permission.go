@@ -7,8 +7,9 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"strconv"
+
+	"dlm/internal/lazy"
 )
 
 // explainDenied adds advice to a permission error, and names the owner of the file or of its nearest
@@ -48,7 +49,7 @@ func explainDenied(err error) error {
 // as root, so it must not touch other users' files. It is recursive only if the directory certainly
 // belongs to the service, or if the text asks the operator to confirm that.
 func ownershipAdvice(path string, creatingDir bool) string {
-	if !shellSafe.MatchString(path) { // the path would need shell quoting
+	if !shellSafe().MatchString(path) { // the path would need shell quoting
 		return ""
 	}
 	us := userName(os.Geteuid())
@@ -86,7 +87,7 @@ func conditionalChownAdvice(us, dir string) string {
 		us, us, dir)
 }
 
-var shellSafe = regexp.MustCompile(`^[\w/.,:@%+=-]+$`)
+var shellSafe = lazy.Regexp(`^[\w/.,:@%+=-]+$`)
 
 // ownerOf returns a file's user ID, or -1 if it is unknown.
 func ownerOf(info fs.FileInfo) int {

@@ -5,10 +5,11 @@ package human
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"dlm/internal/lazy"
 )
 
 const day = 24 * time.Hour
@@ -136,12 +137,12 @@ func Inert(text string) string {
 }
 
 // packages are the prefixes that tell a programmer where an error comes from.
-var packages = regexp.MustCompile(`(^|: |\(|: \()(?:client|engine|core|grpcserver|replica|wal|osfs): `)
+var packages = lazy.Regexp(`(^|: |\(|: \()(?:client|engine|core|grpcserver|replica|wal|osfs): `)
 
 // Plain is an error's text without the packages that the error passed through.
 func Plain(text string) string {
 	for {
-		next := packages.ReplaceAllString(text, "$1")
+		next := packages().ReplaceAllString(text, "$1")
 		if next == text {
 			return text
 		}

@@ -4,10 +4,10 @@ package redact
 
 import (
 	"encoding/base64"
-	"regexp"
 	"strings"
 
 	"dlm/internal/jwttext"
+	"dlm/internal/lazy"
 )
 
 const (
@@ -18,17 +18,17 @@ const (
 
 var (
 	// tokenLike also matches a token that has lost its end, because the rest may be easy to guess.
-	tokenLike = regexp.MustCompile(tokenPrefix + `[\w-]{32,}`)
+	tokenLike = lazy.Regexp(tokenPrefix + `[\w-]{32,}`)
 	// A quoted key has escapes in place of its line ends.
-	privateKey  = regexp.MustCompile(`(PRIVATE KEY-----)(?:\s|\\+[nr])+[A-Za-z0-9+/](?:[A-Za-z0-9+/=\s]|\\+[nr])*-`)
-	urlPassword = regexp.MustCompile(`(://[^\s/:@"]*:)[^\s/@",]+@`)
+	privateKey  = lazy.Regexp(`(PRIVATE KEY-----)(?:\s|\\+[nr])+[A-Za-z0-9+/](?:[A-Za-z0-9+/=\s]|\\+[nr])*-`)
+	urlPassword = lazy.Regexp(`(://[^\s/:@"]*:)[^\s/@",]+@`)
 )
 
 // Text replaces access tokens, JWTs, PEM private keys and the passwords of URLs. The replacement
 // needs no quoting, so a line of JSON stays valid. Call it before shortening a text.
 func Text(text string) string {
-	text = privateKey.ReplaceAllString(text, "$1[redacted]-")
-	text = urlPassword.ReplaceAllString(text, "${1}xxxxx@") // as url.URL.Redacted does
+	text = privateKey().ReplaceAllString(text, "$1[redacted]-")
+	text = urlPassword().ReplaceAllString(text, "${1}xxxxx@") // as url.URL.Redacted does
 	return Tokens(text)
 }
 
@@ -40,7 +40,7 @@ func Tokens(text string) string { return replaceTokens(text, isToken) }
 func WholeTokens(text string) string { return replaceTokens(text, isWholeToken) }
 
 func replaceTokens(text string, isSecret func(random string) bool) string {
-	return tokenLike.ReplaceAllStringFunc(jwttext.Redact(text), func(word string) string {
+	return tokenLike().ReplaceAllStringFunc(jwttext.Redact(text), func(word string) string {
 		if isSecret(strings.TrimPrefix(word, tokenPrefix)) {
 			return tokenPrefix + "[redacted]"
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,9 +17,10 @@ import (
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
 	"dlm/cmd/internal/redact"
-	"dlm/grpcserver"
+	"dlm/grpcserver/offline"
 	"dlm/internal/acl"
 	"dlm/internal/jwttext"
+	"dlm/internal/lazy"
 	"dlm/internal/textfile"
 )
 
@@ -72,7 +72,7 @@ A dry run warns if the same command without --dry-run would be refused, and stil
 	return cmd
 }
 
-var versionOf = regexp.MustCompile(`(?m)^[ \t]*` + versionLine + `(\d+)[ \t]*$\n?`)
+var versionOf = lazy.Regexp(`(?m)^[ \t]*` + versionLine + `(\d+)[ \t]*$\n?`)
 
 func (r *rightsChange) read(in io.Reader, name string) (err error) {
 	var b []byte
@@ -84,7 +84,7 @@ func (r *rightsChange) read(in io.Reader, name string) (err error) {
 		b, err = textfile.Read(name)
 	}
 	r.text = acl.LineFeeds(string(b))
-	at := versionOf.FindStringSubmatchIndex(r.text)
+	at := versionOf().FindStringSubmatchIndex(r.text)
 	if err != nil || at == nil {
 		return err
 	}
@@ -164,7 +164,7 @@ func (r *rightsChange) warnOfLockout(ctx context.Context, c *client.Client, curr
 	if jwttext.Contains(token) && !acl.IsWorkload(self.Who) {
 		token = "" // the server has used the certificate instead
 	}
-	r.warn(grpcserver.CheckLockout(current, r.text, self.Who, token))
+	r.warn(offline.CheckLockout(current, r.text, self.Who, token))
 	return nil
 }
 
@@ -201,7 +201,7 @@ func (r *rightsChange) check(current string) error {
 		}
 	}
 	if len(mistakes) == 0 {
-		if err := grpcserver.CheckRights(r.text); err != nil {
+		if err := offline.CheckRights(r.text); err != nil {
 			mistakes = append(mistakes, fmt.Sprintf("%s: %v", r.file, err))
 		}
 	}

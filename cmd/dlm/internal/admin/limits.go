@@ -169,7 +169,9 @@ locks or files.`,
 			}
 			return nil
 		},
-		ValidArgsFunction: cobra.FixedCompletions(limitNames(), cobra.ShellCompDirectiveNoFileComp),
+		ValidArgsFunction: func(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
+			return limitNames(), cobra.ShellCompDirectiveNoFileComp // reads the descriptors, so not at every start
+		},
 		RunE: func(_ *cobra.Command, args []string) error {
 			for _, l := range allLimits() {
 				if l.name == args[0] {

@@ -3,18 +3,18 @@ package cmdline
 import (
 	"errors"
 	"fmt"
-	"regexp"
 
 	"github.com/spf13/pflag"
 
 	"dlm/internal/inventory"
+	"dlm/internal/lazy"
 )
 
 // Selector is the value of --select. A repeated flag adds its terms. ifEmpty is the advice for an empty one.
 func Selector(text *string, ifEmpty string) pflag.Value { return selectorValue{text, ifEmpty} }
 
 // finalKey finds a last term that ends before its operator.
-var finalKey = regexp.MustCompile(`(^|,)\w+$`)
+var finalKey = lazy.Regexp(`(^|,)\w+$`)
 
 type selectorValue struct {
 	text    *string
@@ -33,7 +33,7 @@ func (s selectorValue) Set(terms string) error {
 	}
 	*s.text += terms
 	err := inventory.Selector(*s.text).Check()
-	if err != nil && finalKey.MatchString(terms) {
+	if err != nil && finalKey().MatchString(terms) {
 		return fmt.Errorf("%w; quote the selector if a shell took its > or < for a redirection", err)
 	}
 	return err

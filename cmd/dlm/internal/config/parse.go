@@ -3,13 +3,12 @@ package config
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
-	"sync"
 
 	"go.yaml.in/yaml/v3"
 
 	"dlm/cmd/dlm/internal/yamlfile"
+	"dlm/internal/lazy"
 )
 
 // The keys at the top of a file.
@@ -18,11 +17,8 @@ const (
 	keyClusters Key = "clusters"
 )
 
-// clusterName is too short for an access token, so messages may quote a name. Compiling it
-// allocates a megabyte, which most runs of dlm do not need.
-var clusterName = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^[\pL\d][\pL\d._-]{0,31}$`)
-})
+// clusterName is too short for an access token, so messages may quote a name.
+var clusterName = lazy.Regexp(`^[\pL\d][\pL\d._-]{0,31}$`)
 
 const nameRule = "a cluster's name has up to 32 letters, digits, dots, hyphens and underscores"
 

@@ -2,15 +2,16 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"dlm/internal/lazy"
 )
 
 func isClusterKey(k Key) bool { return slices.Contains(clusterKeys, k) }
 
 // word matches a key that is safe to quote.
-var word = regexp.MustCompile(`^[A-Za-z_-]{1,20}$`)
+var word = lazy.Regexp(`^[A-Za-z_-]{1,20}$`)
 
 // synonyms are the keys that users guess or know from other tools.
 var synonyms = map[string]Key{
@@ -22,7 +23,7 @@ var synonyms = map[string]Key{
 // unknownKey words the error for a key that is not among the allowed ones.
 func unknownKey(key string, allowed []Key) string {
 	text := "unknown key"
-	if word.MatchString(key) {
+	if word().MatchString(key) {
 		text += fmt.Sprintf(" %q", key)
 	}
 	meant := closestKey(key)

@@ -17,7 +17,7 @@ import (
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
-	"dlm/grpcserver"
+	"dlm/grpcserver/offline"
 	"dlm/internal/memberid"
 )
 
@@ -39,7 +39,7 @@ type BackupView struct {
 	Removed []string `json:"removed,omitempty" doc:"older backups that --keep has removed"`
 }
 
-func newBackupView(name string, bytes int64, h grpcserver.BackupHeader) BackupView {
+func newBackupView(name string, bytes int64, h offline.BackupHeader) BackupView {
 	return BackupView{
 		Backup: name, Bytes: bytes, ClusterID: fmt.Sprintf("%x", h.ClusterID),
 		MemberID: memberid.Format(h.MemberID), Index: h.Index, Term: h.Term,
@@ -170,11 +170,11 @@ func printSeries(s series, out *output.Format) error {
 }
 
 func backupDir(ctx context.Context, dir string, w io.Writer) error {
-	mayLag, err := grpcserver.BackupStopped(ctx, dir, func(b []byte) error { _, err := w.Write(b); return err })
-	if errors.Is(err, grpcserver.ErrNoStore) {
+	mayLag, err := offline.BackupStopped(ctx, dir, func(b []byte) error { _, err := w.Write(b); return err })
+	if errors.Is(err, offline.ErrNoStore) {
 		return exit.Errorf(exit.Absent, "%s is not a server's data directory", human.Printable(dir))
 	}
-	if mayLag && errors.As(err, new(*grpcserver.StoreDamage)) {
+	if mayLag && errors.As(err, new(*offline.StoreDamage)) {
 		return exit.Errorf(exit.Damaged, "%w\nBack up another member's directory", err)
 	}
 	if mayLag && err == nil {

@@ -11,7 +11,7 @@ import (
 
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
-	"dlm/grpcserver"
+	"dlm/grpcserver/offline"
 	"dlm/internal/wholefile"
 )
 
@@ -85,8 +85,8 @@ func verifyWritten(temp string) (BackupView, error) {
 	}
 	defer func() { _ = f.Close() }()
 	in := &countingReader{r: f}
-	h, err := grpcserver.CheckBackup(bufio.NewReaderSize(in, 1<<20))
-	if grpcserver.IsNewerBackup(err) {
+	h, err := offline.CheckBackup(bufio.NewReaderSize(in, 1<<20))
+	if offline.IsNewerBackup(err) {
 		return verifyNewer(f)
 	}
 	return newBackupView(temp, in.n, h), err
@@ -98,7 +98,7 @@ func verifyNewer(f *os.File) (BackupView, error) {
 		return BackupView{}, err
 	}
 	in := &countingReader{r: f}
-	h, err := grpcserver.CheckBackupChecksums(bufio.NewReaderSize(in, 1<<20))
+	h, err := offline.CheckBackupChecksums(bufio.NewReaderSize(in, 1<<20))
 	if err == nil {
 		fmt.Fprintln(stdio.Stderr, "dlm: warning: the backup has a newer format. Its checksums are right, but this dlm "+
 			"can verify no more, and cannot restore it. Upgrade dlm to the servers' version.")

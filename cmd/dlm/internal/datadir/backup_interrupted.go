@@ -10,7 +10,7 @@ import (
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/explain"
 	"dlm/cmd/dlm/internal/stdio"
-	"dlm/grpcserver"
+	"dlm/grpcserver/offline"
 )
 
 // backupAttempts lets a backup to a file outlast a rolling restart of five voters.
@@ -21,7 +21,7 @@ const backupAttempts = 6
 func (b *serverBackup) takeOnce(ctx context.Context, w io.Writer) error {
 	out := &headWriter{w: w}
 	err := b.stream(ctx, out)
-	header, headerErr := grpcserver.ParseBackupHeader(out.head)
+	header, headerErr := offline.ParseBackupHeader(out.head)
 	if !errors.Is(err, client.ErrUnavailable) || headerErr != nil || ctx.Err() != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ type headWriter struct {
 }
 
 func (h *headWriter) Write(b []byte) (int, error) {
-	h.head = append(h.head, b[:min(len(b), grpcserver.BackupHeaderSize-len(h.head))]...)
+	h.head = append(h.head, b[:min(len(b), offline.BackupHeaderSize-len(h.head))]...)
 	n, err := h.w.Write(b)
 	h.bytes += int64(n)
 	return n, err

@@ -13,7 +13,7 @@ import (
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
-	"dlm/grpcserver"
+	"dlm/grpcserver/offline"
 	"dlm/internal/memberid"
 )
 
@@ -32,7 +32,7 @@ type RecoveredView struct {
 
 func NewRecover() *cobra.Command {
 	var out output.Format
-	var o grpcserver.Recovery
+	var o offline.Recovery
 	cmd := &cobra.Command{
 		Use:   "recover DIR",
 		Short: "Create a new cluster from a surviving member after quorum is lost for good",
@@ -62,7 +62,7 @@ DIR.former is renamed to DIR.former-N.`,
 					return err
 				}
 			}
-			r, err := grpcserver.RecoverMember(args[0], o)
+			r, err := offline.RecoverMember(args[0], o)
 			if err != nil {
 				return restoreError(err)
 			}

@@ -15,7 +15,7 @@ import (
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
-	"dlm/grpcserver"
+	"dlm/grpcserver/offline"
 )
 
 // RestoredView is the result of a restore as printed.
@@ -62,9 +62,9 @@ was ever granted.
 			if check && floor != 0 {
 				return exit.Usagef("restore: --token-floor cannot be combined with --check")
 			}
-			if floor > grpcserver.MaxTokenFloor {
+			if floor > offline.MaxTokenFloor {
 				return exit.Usagef("restore: --token-floor must be at most %d, so that tokens are exact in a float64",
-					uint64(grpcserver.MaxTokenFloor))
+					uint64(offline.MaxTokenFloor))
 			}
 			v, err := restore(args[0], data, floor)
 			if err != nil {
@@ -119,7 +119,7 @@ func restore(name, dir string, floor uint64) (v RestoredView, err error) {
 			human.Printable(name), decompressor, human.Printable(name))
 	}
 	if name != "-" || v.Checked {
-		h, err := grpcserver.CheckBackup(bufio.NewReaderSize(count, 1<<20))
+		h, err := offline.CheckBackup(bufio.NewReaderSize(count, 1<<20))
 		if err != nil {
 			return v, err
 		}
@@ -132,7 +132,7 @@ func restore(name, dir string, floor uint64) (v RestoredView, err error) {
 		}
 		count.n = 0
 	}
-	r, err := grpcserver.Restore(dir, bufio.NewReaderSize(count, 1<<20), floor)
+	r, err := offline.Restore(dir, bufio.NewReaderSize(count, 1<<20), floor)
 	if err != nil {
 		return v, err
 	}
@@ -170,9 +170,9 @@ func (c *countingReader) Read(b []byte) (int, error) {
 
 func restoreError(err error) error {
 	switch {
-	case errors.As(err, new(*grpcserver.BackupDamage)):
+	case errors.As(err, new(*offline.BackupDamage)):
 		return &exit.Error{Code: exit.Damaged, Err: err}
-	case errors.Is(err, grpcserver.ErrClock):
+	case errors.Is(err, offline.ErrClock):
 		return fmt.Errorf("%w (--token-floor)", err)
 	case errors.Is(err, fs.ErrExist):
 		return fmt.Errorf("%w\nA restore needs an empty directory. "+

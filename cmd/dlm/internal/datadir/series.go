@@ -8,14 +8,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"syscall"
 	"time"
 
 	"dlm/cmd/internal/human"
-	"dlm/grpcserver"
+	"dlm/grpcserver/offline"
+	"dlm/internal/lazy"
 )
 
 // series is a directory of backups that dlm names itself:
@@ -31,9 +31,9 @@ type series struct {
 	stopped <-chan struct{} // closed at a termination signal
 }
 
-var seriesName = regexp.MustCompile(`^dlm-(\d{6,18})-\d{8}T\d{6}Z-([0-9a-f]{8})\.backup$`)
+var seriesName = lazy.Regexp(`^dlm-(\d{6,18})-\d{8}T\d{6}Z-([0-9a-f]{8})\.backup$`)
 
-func clusterTag(h grpcserver.BackupHeader) string { return fmt.Sprintf("%x", h.ClusterID[:4]) }
+func clusterTag(h offline.BackupHeader) string { return fmt.Sprintf("%x", h.ClusterID[:4]) }
 
 // seriesFile is a directory entry whose name matches seriesName.
 type seriesFile struct {
@@ -61,7 +61,7 @@ func (f seriesFile) describe() (BackupView, error) {
 		return BackupView{}, err
 	}
 	defer func() { _ = in.Close() }()
-	head, err := io.ReadAll(io.LimitReader(in, grpcserver.BackupHeaderSize))
+	head, err := io.ReadAll(io.LimitReader(in, offline.BackupHeaderSize))
 	if err != nil {
 		return BackupView{}, err
 	}
@@ -70,9 +70,9 @@ func (f seriesFile) describe() (BackupView, error) {
 }
 
 // parseAnyHeader also accepts a newer format, as verifyWritten does.
-func parseAnyHeader(head []byte) (grpcserver.BackupHeader, error) {
-	h, err := grpcserver.ParseBackupHeader(head)
-	if grpcserver.IsNewerBackup(err) {
+func parseAnyHeader(head []byte) (offline.BackupHeader, error) {
+	h, err := offline.ParseBackupHeader(head)
+	if offline.IsNewerBackup(err) {
 		return h, nil
 	}
 	return h, err
@@ -91,7 +91,7 @@ func (s series) files() ([]seriesFile, error) {
 	}
 	var files []seriesFile
 	for _, entry := range entries {
-		if match := seriesName.FindStringSubmatch(entry.Name()); match != nil {
+		if match := seriesName().FindStringSubmatch(entry.Name()); match != nil {
 			number, _ := strconv.ParseUint(match[1], 10, 64) // 18 digits always fit
 			files = append(files, seriesFile{filepath.Join(s.dir, entry.Name()), number, match[2]})
 		}

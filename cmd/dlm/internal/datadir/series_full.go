@@ -10,7 +10,7 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
-	"dlm/grpcserver"
+	"dlm/grpcserver/offline"
 	"dlm/wal/osfs"
 )
 
@@ -46,7 +46,7 @@ func (s series) createFreeingSpace(keep uint64, write func(io.Writer) error) (se
 }
 
 // adviceOnFullVolume names only the remedies that would free space.
-func (s series) adviceOnFullVolume(cluster grpcserver.BackupHeader, keep uint64) string {
+func (s series) adviceOnFullVolume(cluster offline.BackupHeader, keep uint64) string {
 	files, _ := s.files()
 	own, _ := s.ofCluster(cluster)
 	advice := "Enlarge the volume"
@@ -63,7 +63,7 @@ func (s series) adviceOnFullVolume(cluster grpcserver.BackupHeader, keep uint64)
 
 // surplus returns the backups that the newest keep of their cluster supersede. If there are any, it
 // verifies those newest ones first.
-func (s series) surplus(cluster grpcserver.BackupHeader, keep uint64) ([]BackupView, error) {
+func (s series) surplus(cluster offline.BackupHeader, keep uint64) ([]BackupView, error) {
 	all, err := s.ofCluster(cluster)
 	older := allButLast(all, keep)
 	if len(older) == 0 {
@@ -81,7 +81,7 @@ func (s series) surplus(cluster grpcserver.BackupHeader, keep uint64) ([]BackupV
 
 // ofCluster returns a cluster's backups, oldest first. It includes a file whose name fits and whose
 // header is unreadable, because that may be a corrupt one. Such a file has no ClusterID.
-func (s series) ofCluster(cluster grpcserver.BackupHeader) ([]BackupView, error) {
+func (s series) ofCluster(cluster offline.BackupHeader) ([]BackupView, error) {
 	files, err := s.files()
 	var views []BackupView
 	for _, f := range files {

@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 
 	"dlm/cmd/internal/human"
-	"dlm/grpcserver"
+	"dlm/grpcserver/offline"
+	"dlm/internal/lazy"
 	"dlm/wal/osfs"
 )
 
@@ -29,14 +29,14 @@ type partialBackup struct {
 
 const partialFile = "partial"
 
-var partialDir = regexp.MustCompile(`^\.dlm-([0-9a-f]{8})-\d+\.tmp$`)
+var partialDir = lazy.Regexp(`^\.dlm-([0-9a-f]{8})-\d+\.tmp$`)
 
 func (p *partialBackup) Write(b []byte) (int, error) {
 	if p.file != nil {
 		return p.file.Write(b)
 	}
 	p.head = append(p.head, b...)
-	if len(p.head) < grpcserver.BackupHeaderSize {
+	if len(p.head) < offline.BackupHeaderSize {
 		return len(b), nil
 	}
 	if err := p.begin(); err != nil {
@@ -75,7 +75,7 @@ func (p *partialBackup) begin() error {
 func (p *partialBackup) removeLeftovers() error {
 	entries, err := os.ReadDir(p.parent)
 	for _, entry := range entries {
-		match := partialDir.FindStringSubmatch(entry.Name())
+		match := partialDir().FindStringSubmatch(entry.Name())
 		if match == nil || match[1] != p.cluster || !entry.IsDir() {
 			continue
 		}

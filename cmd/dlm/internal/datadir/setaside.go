@@ -14,7 +14,7 @@ import (
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
 	"dlm/cmd/internal/redact"
-	"dlm/grpcserver"
+	"dlm/grpcserver/offline"
 	"dlm/wal/osfs"
 )
 
@@ -60,7 +60,7 @@ func setAside(dir, base string) (to string, err error) {
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	for number := 1; ; number++ {
-		to = fmt.Sprintf("%s%s-%d", base, grpcserver.FormerSuffix, number)
+		to = fmt.Sprintf("%s%s-%d", base, offline.FormerSuffix, number)
 		if _, err := os.Lstat(to); err != nil {
 			break // the rename reports any other error than a missing file
 		}
@@ -74,7 +74,7 @@ func setAside(dir, base string) (to string, err error) {
 // setAsideEarlierRecovery frees the two names that a recovery of dir needs.
 func setAsideEarlierRecovery(dir string) error {
 	dir = filepath.Clean(dir)
-	for _, left := range []string{dir + grpcserver.FormerSuffix, dir + ".new"} {
+	for _, left := range []string{dir + offline.FormerSuffix, dir + ".new"} {
 		to, err := setAside(left, dir)
 		if err != nil {
 			return err

@@ -3,7 +3,6 @@ package explain
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -13,6 +12,7 @@ import (
 	"dlm/cmd/internal/human"
 	"dlm/cmd/internal/redact"
 	"dlm/internal/jwttext"
+	"dlm/internal/lazy"
 )
 
 // Report returns the text to print for an error: what happened, and what to do next.
@@ -127,11 +127,11 @@ func hintFor(err error, code int) string {
 	return ""
 }
 
-var longWord = regexp.MustCompile(`\S{300,}`)
+var longWord = lazy.Regexp(`\S{300,}`)
 
 // truncateLongWords shortens names that would swamp a message.
 func truncateLongWords(text string) string {
-	return longWord.ReplaceAllStringFunc(text, func(w string) string {
+	return longWord().ReplaceAllStringFunc(text, func(w string) string {
 		return fmt.Sprintf("%s... (%d bytes)", strings.ToValidUTF8(w[:60], ""), len(w))
 	})
 }

@@ -3,19 +3,19 @@ package poolfile
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"dlm/cmd/dlm/internal/yamlfile"
+	"dlm/internal/lazy"
 )
 
 // This file recognizes files of the wrong shape, for which an error about one line would mislead.
 
 var (
-	inventoryKey = regexp.MustCompile(`\b(pool|slots)["']?\s*[:=]`)
-	tableRow     = regexp.MustCompile(`(?m)^[^#:{\[\n]*[^#:{\[\s][,;\t]`)
+	inventoryKey = lazy.Regexp(`\b(pool|slots)["']?\s*[:=]`)
+	tableRow     = lazy.Regexp(`(?m)^[^#:{\[\n]*[^#:{\[\s][,;\t]`)
 )
 
 const zipMagic = "PK\x03\x04" // workbooks are ZIP files
@@ -28,7 +28,7 @@ func refuseTable(path string, data []byte) error {
 		return fmt.Errorf(format, path, "a spreadsheet or an archive", exampleSlot)
 	}
 	text := yamlfile.Text(data)
-	if !inventoryKey.MatchString(text) && tableRow.MatchString(strings.TrimSpace(text)) {
+	if !inventoryKey().MatchString(text) && tableRow().MatchString(strings.TrimSpace(text)) {
 		return fmt.Errorf(format, path, "a CSV table", exampleSlot)
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/memberview"
 	"dlm/cmd/internal/human"
-	"dlm/grpcserver"
+	"dlm/grpcserver/readiness"
 	"dlm/internal/reach"
 )
 
@@ -158,7 +158,7 @@ func ownStatus(address string) string {
 	if err != nil {
 		return stateUnreachable
 	}
-	switch ready, why, err := grpcserver.AskReady(ctx, conn); {
+	switch ready, why, err := readiness.Ask(ctx, conn); {
 	case err != nil:
 		return stateUnresponsive
 	case ready:

@@ -3,23 +3,24 @@ package yamlfile
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"unicode/utf8"
+
+	"dlm/internal/lazy"
 )
 
 // The parser knows only YAML 1.1. This file translates what other programs export as YAML 1.2 or JSON.
 
 var (
-	version12  = regexp.MustCompile(`\A((?:[ ]*(?:#.*)?\n)*%YAML[ \t]+)1\.2\b`)
-	jsonEscape = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]..|\\.`)
+	version12  = lazy.Regexp(`\A((?:[ ]*(?:#.*)?\n)*%YAML[ \t]+)1\.2\b`)
+	jsonEscape = lazy.Regexp(`(?i)\\ud[89ab]..\\ud[c-f]..|\\.`)
 )
 
 // asYAML11 keeps the line numbers. Values are read as text, so the versions' types do not matter.
 func asYAML11(text string) string {
 	if json.Valid([]byte(text)) { // so every backslash is in a string
-		return jsonEscape.ReplaceAllStringFunc(text, yamlEscape)
+		return jsonEscape().ReplaceAllStringFunc(text, yamlEscape)
 	}
-	return version12.ReplaceAllString(text, "${1}1.1")
+	return version12().ReplaceAllString(text, "${1}1.1")
 }
 
 // yamlEscape translates one escape of JSON, or a surrogate pair of two.

@@ -4,12 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"regexp"
 	"slices"
 	"sort"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"dlm/internal/lazy"
 )
 
 // documents returns the top node of each YAML document that is not empty.
@@ -32,11 +33,11 @@ func documents(text string) (all []*yaml.Node, err error) {
 func IsNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
 
 var (
-	parserPrefix  = regexp.MustCompile(`^yaml: (line \d+: )?`)
-	keyAndValue   = regexp.MustCompile(`^\s*(#|$|-|[^\s:]+\s*:(\s|$))`)
-	endOfList     = regexp.MustCompile(`[\]}]\s*(#.*)?\s*$`)
-	foreignLine   = regexp.MustCompile("^\\s*(//|```)")
-	anchorOrAlias = regexp.MustCompile(`^([^#]*[\s\[{,:])?[*&]`)
+	parserPrefix  = lazy.Regexp(`^yaml: (line \d+: )?`)
+	keyAndValue   = lazy.Regexp(`^\s*(#|$|-|[^\s:]+\s*:(\s|$))`)
+	endOfList     = lazy.Regexp(`[\]}]\s*(#.*)?\s*$`)
+	foreignLine   = lazy.Regexp("^\\s*(//|```)")
+	anchorOrAlias = lazy.Regexp(`^([^#]*[\s\[{,:])?[*&]`)
 )
 
 // syntaxError locates and words the parser's error. The parser's own line is often that of the
@@ -55,28 +56,28 @@ func syntaxError(text string, err error) (line int, problem string) {
 		return at, "a value with ? needs quotes within { } or [ ]"
 	}
 	line = firstBadLine(lines, err)
-	if at := slices.IndexFunc(lines[:line], foreignLine.MatchString); at >= 0 {
+	if at := slices.IndexFunc(lines[:line], foreignLine().MatchString); at >= 0 {
 		return at + 1, "a // comment or a ``` fence is not YAML; remove it, or start the line with #"
 	}
 	// A line without its colon parses as a text, and only the next line fails.
-	if line > 1 && !keyAndValue.MatchString(lines[line-2]) && !endOfList.MatchString(lines[line-2]) {
+	if line > 1 && !keyAndValue().MatchString(lines[line-2]) && !endOfList().MatchString(lines[line-2]) {
 		line--
 	}
 	switch {
-	case anchorOrAlias.MatchString(lines[line-1]): // the parser's message would quote the file
+	case anchorOrAlias().MatchString(lines[line-1]): // the parser's message would quote the file
 		return line, "a value that starts with * or & needs quotes, and an alias needs an anchor on an earlier line"
 	case strings.Contains(lines[line-1], "]:"):
 		return line, `an IPv6 address needs quotes, as in "[::1]:50051"`
-	case !keyAndValue.MatchString(lines[line-1]):
+	case !keyAndValue().MatchString(lines[line-1]):
 		return line, expectedEntry
 	}
-	problem = parserPrefix.ReplaceAllString(err.Error(), "")
+	problem = parserPrefix().ReplaceAllString(err.Error(), "")
 	return line, "invalid YAML (" + problem + "); check the indentation and the quotes"
 }
 
 // knownProblem words the parser's errors that have only one cause, and returns "" for the others.
 func knownProblem(err error) string {
-	switch parserPrefix.ReplaceAllString(err.Error(), "") {
+	switch parserPrefix().ReplaceAllString(err.Error(), "") {
 	case "found incompatible YAML document":
 		return "only YAML 1.1 and 1.2 are supported; remove the %YAML line"
 	case "found unknown escape character", "did not find expected hexdecimal number":
