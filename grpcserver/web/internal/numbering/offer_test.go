@@ -233,3 +233,25 @@ func TestLoggingAnOfferCancelsNoWaiter(t *testing.T) {
 		}
 	}
 }
+
+// A leader refuses a request whose number a pending request has, and that one may never reach the log.
+func TestOfferIsLoggedAlthoughItsRequestsNumberIsTaken(t *testing.T) {
+	x := newTable(t, 1024)
+	x.numbers.Forget()
+	taken := false
+	x.admit = func(r *dlmv1.Request) dlmv1.Reason {
+		if taken || r.GetAttach() != nil {
+			return accepted
+		}
+		taken = true
+		return dlmv1.Reason_REASON_SEQUENCE_REUSED
+	}
+	first := x.offer()
+	if !taken {
+		t.Fatal("the offer needed no request")
+	}
+	x.numbers.Forget()
+	if second := x.offer(); second <= first {
+		t.Errorf("one leader offers %d, and the next one %d", first, second)
+	}
+}
