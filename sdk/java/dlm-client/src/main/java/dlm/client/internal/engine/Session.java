@@ -226,12 +226,21 @@ final class Session {
       ttl = answer.getTtlNanos();
       window.open(answer);
       extendLease(sent, answer);
-      if (replaced) {
+      if (replaced || isTooLateToRenew()) {
         drain();
         close();
         window.admit(); // before the next Open, which may need its place in a quota
       }
     }
+  }
+
+  /**
+   * Returns whether half of the first lease has passed. It counts from the first send of the Open,
+   * so an outage uses it up, and a lock that was granted now could be lost before the first
+   * renewal. The acquires wait for a session with a new key instead.
+   */
+  private boolean isTooLateToRenew() {
+    return leaseEnd - engine.now() <= engine.localDuration(ttl / 2);
   }
 
   private void onAttached(Handshake sent, Answer answer) {

@@ -98,6 +98,23 @@ class EngineTest {
     assertTrue(world.await(next).orElseThrow().end() - world.localTime() > 800 * MILLISECOND);
   }
 
+  /** The lease counts from the first send of the Open, so the outage uses it up. */
+  @ParameterizedTest
+  @ValueSource(ints = {40, 60, 80, 98, 120})
+  void slowOpenLeavesTimeForARenewal(int percentOfTtl) {
+    long ttl = 10 * SECOND;
+    world.leaderless = true;
+    world.stalls = request -> true;
+    var call = world.acquire(Acquire.newBuilder().setLock("a"), ttl, FOREVER);
+    world.run(ttl * percentOfTtl / 100);
+    world.leaderless = false;
+    world.stalls = Request::hasKeepAlive;
+    world.deliverStalled();
+    Grant grant = world.await(call).orElseThrow();
+    world.run(ttl / 4);
+    assertTrue(world.isHeld(grant));
+  }
+
   @Test
   void slownessCausesLittleMoreWork() {
     Grant anchor = world.hold("anchor", TTL);
