@@ -10,10 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"dlm/client"
 	"dlm/test/kit/rig"
 )
 
-var picture = flag.Bool("picture", false, "take the README's screenshot, as make pictures does")
+var picture = flag.Bool("picture", false, "take the screenshots in docs/img, as make pictures does")
 
 // startDemo returns the address that the demo prints. The demo must leave no data behind.
 func startDemo(t *testing.T) (url string) {
@@ -61,4 +62,33 @@ func TestPicture(t *testing.T) {
 	b.Call("Emulation.setScrollbarsHidden", fields{"hidden": true}, nil)
 	b.Window(1340, 668, "light")
 	b.Screenshot("page")
+}
+
+// TestPictureOfLab takes the picture in docs/pools.md.
+func TestPictureOfLab(t *testing.T) {
+	if !*picture {
+		t.Skip("run by make pictures")
+	}
+	c := startCluster(t, 1)
+	var devices []fields
+	for i := range 7 {
+		name, all := labDevice(i)
+		attributes := fields{"os": all["os"], "version": all["version"]}
+		devices = append(devices, fields{"name": name, "attributes": attributes})
+	}
+	c.post("pools/apply", "phones", fields{"inventory": devices})
+	cleanup, err := c.client.Lock(t.Context(), "phones", client.Select("name=galaxy-s21-002"))
+	check(t, err)
+	check(t, cleanup.MarkClean())
+	check(t, cleanup.Unlock(t.Context()))
+	c.disable("swollen battery", "ipad-10-006")
+	c.jobs("phones", fields{"selector": "version>=14,os=android"}, "checkout-test")
+	c.jobs("phones", fields{"selector": "os=ios"}, "login-test", "camera-test", "search-test")
+	c.jobs("phones", fields{"selector": "name=pixel-7-000"}, "payment-test")
+	b := open(t, c.url+"#pool/phones")
+	b.hasRows(len(devices))
+	b.sees("#sheet", "swollen battery", "dirty", "search-test", "payment-test")
+	b.Call("Emulation.setScrollbarsHidden", fields{"hidden": true}, nil)
+	b.Window(1000, 784, "light")
+	b.Screenshot("lab")
 }
