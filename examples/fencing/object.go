@@ -17,7 +17,7 @@ type Bucket interface {
 	Put(ctx context.Context, key, etag string, content []byte) error
 }
 
-// ErrChanged is a Bucket's "412 Precondition Failed".
+// ErrChanged is a Bucket's "412 Precondition Failed", or S3's "409 ConditionalRequestConflict".
 var ErrChanged = errors.New("fencing: the object has changed")
 
 // GetFenced reads an object's data, and writes it back with token. It creates a missing object with

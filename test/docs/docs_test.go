@@ -107,6 +107,20 @@ func TestGoBlocks(t *testing.T) {
 	}
 }
 
+// The Java blocks of the pools guide are quoted like Go blocks. The Java client's tests run those files.
+func TestJavaBlocks(t *testing.T) {
+	quotes := blocks(t, "docs/pools.md", "java")
+	if len(quotes) == 0 {
+		t.Fatal("docs/pools.md has no Java block")
+	}
+	for _, b := range quotes {
+		first, code, _ := strings.Cut(b, "\n")
+		if file := strings.TrimPrefix(first, "// "); !strings.Contains(read(t, file), code) {
+			t.Errorf("docs/pools.md: this is not in %s:\n%s", file, code)
+		}
+	}
+}
+
 var programs = gobuild.Shared{Packages: []string{"dlm/cmd/server", "dlm/cmd/dlm"}}
 
 func TestMain(m *testing.M) {

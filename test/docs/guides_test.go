@@ -2,10 +2,13 @@ package docs
 
 import (
 	"io/fs"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"dlm/test/kit/gobuild"
@@ -21,6 +24,8 @@ type guide struct {
 
 // guides has the pages that need more than their console blocks run.
 var guides = map[string]func(guide){
+	"docs/cli.md":        guide.cli,
+	"docs/http.md":       guide.http,
 	"docs/cron.md":       guide.cron,
 	"docs/election.md":   guide.election,
 	"docs/fencing.md":    guide.fencing,
@@ -72,9 +77,9 @@ func (g guide) write(name, text string) {
 	check(g.t, os.WriteFile(filepath.Join(g.dir, name), []byte(text), 0o644))
 }
 
-// cronCommand is what cron would pass to the shell for the last line of the page's crontab.
-func (g guide) cronCommand() string {
-	lines := strings.Split(strings.TrimSpace(blocks(g.t, g.page, "crontab")[0]), "\n")
+// cronCommand is what cron would pass to the shell for the last line of one of the page's crontabs.
+func (g guide) cronCommand(crontab int) string {
+	lines := strings.Split(strings.TrimSpace(blocks(g.t, g.page, "crontab")[crontab]), "\n")
 	command := strings.SplitN(lines[len(lines)-1], " ", 6)[5]
 	if strings.Count(command, "%") != strings.Count(command, `\%`) {
 		g.t.Errorf("cron ends the command at a bare %%: %s", command)
@@ -90,10 +95,52 @@ func (g guide) stuck() {
 func (g guide) cron() {
 	needsPrograms(g.t, "jq")
 	g.all()
-	command := strings.NewReplacer("/opt/report.sh", "echo ran", "1m", "1h").Replace(g.cronCommand())
+	command := strings.NewReplacer("/opt/report.sh", "echo ran", "1m", "1h").Replace(g.cronCommand(0))
 	if got := g.run(command) + g.run(command); got != "ran\n" {
 		g.t.Errorf("two runs of the crontab print %q", got)
 	}
+	g.cronPings()
+}
+
+// Only a run that has succeeded pings the monitor.
+func (g guide) cronPings() {
+	needsPrograms(g.t, "curl")
+	var pings atomic.Int32
+	monitor := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { pings.Add(1) }))
+	defer monitor.Close()
+	run := func(lock, job string) string {
+		return strings.NewReplacer(
+			"https://monitor.example", monitor.URL, "nightly", lock, "/opt/report.sh", job, "1m", "1h",
+		).Replace(g.cronCommand(1))
+	}
+	g.run(run("fails", "false") + " # exit code 1")
+	g.run(run("succeeds", "true"))
+	g.run(run("succeeds", "true"))
+	if got := pings.Load(); got != 1 {
+		g.t.Errorf("a failed, a successful and a skipped run send %d pings, want 1", got)
+	}
+}
+
+func (g guide) cli() {
+	needsPrograms(g.t, "jq")
+	g.all()
+	if got := g.run("DLM_SERVER= holders backup 2>/dev/null # exit code 2"); got != "" {
+		g.t.Errorf("after dlm has failed, holders prints %q", got)
+	}
+}
+
+// A receiver that comes a second time neither works nor frees the next holder's lock.
+func (g guide) http() {
+	needsPrograms(g.t, "curl", "jq")
+	g.all()
+	g.run("dlm acquire export --try --ttl 1h")
+	commands := steps(g.transcripts[0])
+	renew, release := commands[2].command, commands[3].command
+	if got := g.run(renew + ", exit code 22"); !strings.Contains(got, "410") {
+		g.t.Errorf("a second renewal prints %q, want status 410", got)
+	}
+	g.run(release)
+	g.run("dlm lock export --try -- true # exit code 71")
 }
 
 func (g guide) election() {
@@ -127,7 +174,7 @@ func (g guide) pipelines() {
 func (g guide) production() {
 	s := newSite(g.t, false)
 	g.run("DLM_SERVER=" + strings.Join(s.Addresses, ","))
-	backup := strings.ReplaceAll(g.cronCommand(), "/var/backups/dlm", ".")
+	backup := strings.ReplaceAll(g.cronCommand(0), "/var/backups/dlm", ".")
 	if got := g.run(backup) + g.run(backup); got != "" {
 		g.t.Errorf("cron would mail %q", got)
 	}

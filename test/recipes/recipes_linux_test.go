@@ -135,6 +135,28 @@ var recipes = []recipe{
 		},
 	},
 	{
+		name: "cron-ping", page: "docs/cron.md", heading: "Notice a job that no longer runs", lock: "nightly",
+		read: func(s section) job {
+			command := strings.SplitN(s.command("dlm lock"), " ", 6)[5]
+			// The trial's issuer answers any request, so it stands in for the monitor.
+			local := strings.NewReplacer("/opt/", "./", "https://monitor.example/nightly", `"$ACTIONS_ID_TOKEN_REQUEST_URL"`)
+			return script(local.Replace(command))
+		},
+		onSignal: later, stopsWork: true, phases: []phase{holding},
+		caveats: []caveat{
+			{"the lock is kept for a minute after the start", []flaw{leavesLock}, nil, holding},
+			{"a signal to cron's shell alone lets the job finish", []flaw{hidesFailure}, shellAlone, holding},
+		},
+	},
+	{
+		name: "pass", page: "docs/http.md", heading: "Pass a lock to another process", lock: "export",
+		read: passRecipe, phases: []phase{holding}, // it never waits
+		caveats: []caveat{{
+			says:  "a failover can make them fail, and leave the lock until its TTL expires",
+			flaws: []flaw{givesUp, leavesLock}, faults: []fault{leaderKilled},
+		}},
+	},
+	{
 		name: "curl", page: "docs/http.md", heading: "Repeat a request", lock: "reports",
 		read: curlRecipe, onSignal: later, phases: always, caveats: []caveat{curlKilled},
 	},
@@ -155,6 +177,13 @@ var curlKilled = whenKilled("killed with SIGKILL can keep its lock, or still be 
 
 func curlRecipe(s section) job {
 	return script(withWork(s.block("sequence"), "echo working", "/acquire"))
+}
+
+// passRecipe makes each call in a process of its own, and sends them all to the first member.
+func passRecipe(s section) job {
+	call := strings.Replace(s.command("call()"), ":-127.0.0.1:50051", "%%,*", 1) + "\n"
+	receiver := withWork(s.command("call renew"), "sleep 1", "call renew")
+	return job{steps: []string{call + s.command("call acquire"), call + receiver}, always: call + s.command("call release")}
 }
 
 // load returns the recipe's job, and drops the caveats that the manual does not state.
