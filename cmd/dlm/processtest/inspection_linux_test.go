@@ -1,6 +1,7 @@
 package processtest
 
 import (
+	"strings"
 	"testing"
 )
 
@@ -77,4 +78,16 @@ func TestOwnerReadsExactlyItsLock(t *testing.T) {
 		echo "held: $(names locks);"; echo "ended: $(names history);"
 		dlm locks night || echo "denied $?"`,
 		"free: ;", `held: "lock":"nightly",;`, `ended: "lock":"nightly",;`, "denied 76")
+}
+
+func TestLocksFitATerminal(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	got := atTerminal(t, addr, `stty cols 80 <&2; dlm acquire reports/nightly --ttl 1h >/dev/null; dlm locks; dlm locks >&2`)
+	if !strings.HasPrefix(got.stdout, "LOCK  ") || strings.Count(got.stdout, "\n") != 2 {
+		t.Errorf("a pipe gets no table:\n%s", got.stdout)
+	}
+	if !strings.HasPrefix(got.terminal, "reports/nightly\n  held ") {
+		t.Errorf("a terminal gets no blocks:\n%s", got.terminal)
+	}
 }

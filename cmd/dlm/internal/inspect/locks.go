@@ -32,9 +32,11 @@ func NewLocks(g *cli.Globals) *cobra.Command {
 		Use:   "locks [PREFIX]",
 		Short: "List locks with their holders and waiters",
 		Long: `Lists the locks whose names start with PREFIX (default: all) and that are held, awaited or in
-lock-delay. dlm reads the list in pages of 500, and each page is a consistent snapshot. Without the
-permission to read the whole prefix, dlm shows only the lock of exactly that name. With --readable
-it lists every lock that you may read instead, so you need not know your prefixes.
+lock-delay.
+
+dlm reads the list in pages of 500, and each page is a consistent snapshot. Without the permission to
+read the whole prefix, dlm shows only the lock of exactly that name. With --readable it lists every lock
+that you may read instead, so you need not know your prefixes.
 
 SINCE is the time since the grant or the start of the wait. UNTIL is the time until the lease expires
 unless renewed, the hold limit expires ("limit"), a revocation completes ("at most") or the wait times
@@ -42,6 +44,9 @@ out ("timeout"). A hold that is "finished" or "expired" only waits for the end o
 ("minimum"). Times are in cluster time, which pauses while there is no leader.
 
 If PREFIX is the whole name of a lock with waiters, a second table says what blocks them.
+
+If the tables are wider than the terminal, dlm prints a few lines for each holder and waiter instead.
+Output to a pipe or a file is always a table.
 
 --watch prints the list after every change and every --interval. It redraws a terminal in place. With
 -o json it prints one line per update.
@@ -87,20 +92,7 @@ read, and misses a cycle that passes through any other.`,
 				return watchLocks(g, source, prefix, out, interval)
 			}
 			return g.WithClient(func(ctx context.Context, c *client.Client) error {
-				found := false
-				var named lockview.Lock
-				view := func(l client.LockInfo) lockview.Lock {
-					found = true
-					v := lockview.Of(l)
-					if v.Lock == prefix {
-						named = v
-					}
-					return v
-				}
-				err := listing.Print(ctx, g, out, source(c, prefix), view, lockview.Head, lockview.Lines)
-				if err == nil && out != "json" {
-					err = output.WriteTable(os.Stdout, func(w io.Writer) { lockview.CausesTable(w, named) })
-				}
+				found, err := printLocks(ctx, g, out, source(c, prefix), prefix)
 				if errors.Is(err, client.ErrDenied) && !readable && prefix == "" {
 					return fmt.Errorf("%w; 'dlm locks --readable' lists what you may read", err)
 				}
@@ -117,6 +109,37 @@ read, and misses a cycle that passes through any other.`,
 	cmd.Flags().BoolVar(&readable, "readable", false, "list or search only the locks that you may read")
 	cmd.Flags().Var(cmdline.Duration(&interval), "interval", "refresh period of --watch when nothing changes")
 	return cmd
+}
+
+// printLocks prints a list once, and reports whether it had a lock.
+func printLocks(
+	ctx context.Context, g *cli.Globals, out output.Format, read listing.Reader[client.LockInfo], prefix string,
+) (found bool, err error) {
+	if out != "json" && stdio.IsTerminal(os.Stdout) {
+		screen := lockview.NewScreen(os.Stdout, stdio.TerminalWidth(os.Stdout))
+		err := listing.ForEach(ctx, g, read, func(l client.LockInfo) {
+			found = true
+			screen.Add(lockview.Of(l))
+		})
+		if err != nil {
+			return found, err
+		}
+		return found, screen.Close()
+	}
+	var named lockview.Lock
+	view := func(l client.LockInfo) lockview.Lock {
+		found = true
+		v := lockview.Of(l)
+		if v.Lock == prefix {
+			named = v
+		}
+		return v
+	}
+	err = listing.Print(ctx, g, out, read, view, lockview.Head, lockview.Lines)
+	if err == nil && out != "json" {
+		err = output.WriteTable(os.Stdout, func(w io.Writer) { lockview.CausesTable(w, named) })
+	}
+	return found, err
 }
 
 // mistakesWatchForFormat reports whether the user typed "-w json" or "-w table", as for etcdctl.
@@ -202,17 +225,7 @@ func watchLocks(g *cli.Globals, source lockSource, prefix string, out output.For
 		if err != nil {
 			return err
 		}
-		switch {
-		case out == "json":
-			err = output.WriteJSON(os.Stdout, locks, "")
-		case stdio.IsTerminal(os.Stdout):
-			fmt.Print("\x1b[H\x1b[2J")
-			fallthrough
-		default:
-			fmt.Printf("%s  %s\n", time.Now().Format(time.TimeOnly), output.Count(len(locks), "lock"))
-			err = output.WriteTable(os.Stdout, lockview.Table(locks))
-		}
-		if err != nil {
+		if err := printUpdate(locks, out); err != nil {
 			return err
 		}
 		select {
@@ -222,6 +235,24 @@ func watchLocks(g *cli.Globals, source lockSource, prefix string, out output.For
 		case <-changed:
 		}
 	}
+}
+
+// printUpdate prints one update of --watch.
+func printUpdate(locks []lockview.Lock, out output.Format) error {
+	if out == "json" {
+		return output.WriteJSON(os.Stdout, locks, "")
+	}
+	title := time.Now().Format(time.TimeOnly) + "  " + output.Count(len(locks), "lock")
+	if !stdio.IsTerminal(os.Stdout) {
+		fmt.Println(title)
+		return output.WriteTable(os.Stdout, lockview.Table(locks))
+	}
+	fmt.Println("\x1b[H\x1b[2J" + title)
+	screen := lockview.NewScreen(os.Stdout, stdio.TerminalWidth(os.Stdout))
+	for _, l := range locks {
+		screen.Add(l)
+	}
+	return screen.Close()
 }
 
 // notifyChanges signals changes under the prefix, at most every 100 ms. The channel stays silent if

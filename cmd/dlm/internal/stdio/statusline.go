@@ -19,7 +19,7 @@ func (s *StatusLine) OnTerminal() bool { return IsTerminal(os.Stderr) }
 
 func (s *StatusLine) Set(text string) {
 	text = redact.Text(text) // a secret that is cut short would not be recognized
-	if width := terminalWidth(os.Stderr); len([]rune(text)) >= width {
+	if width := TerminalWidth(os.Stderr); len([]rune(text)) >= width {
 		text = string([]rune(text)[:max(width-1, 0)])
 	}
 	fmt.Fprintf(Stderr, "\r\x1b[K%s", text)
@@ -27,7 +27,7 @@ func (s *StatusLine) Set(text string) {
 }
 
 // Columns returns how many characters Set shows.
-func (s *StatusLine) Columns() int { return terminalWidth(os.Stderr) - 1 }
+func (s *StatusLine) Columns() int { return TerminalWidth(os.Stderr) - 1 }
 
 func (s *StatusLine) Clear() {
 	if s.dirty {

@@ -14,4 +14,4 @@ func IsTerminal(f *os.File) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-func terminalWidth(*os.File) int { return 80 }
+func TerminalWidth(*os.File) int { return 80 }

@@ -24,8 +24,8 @@ func openStderr() io.Writer {
 
 func IsTerminal(f *os.File) bool { return supervise.IsTerminal(f) }
 
-// terminalWidth returns the number of columns, or 80 if it is unknown.
-func terminalWidth(f *os.File) int {
+// TerminalWidth returns the number of columns, or 80 if it is unknown.
+func TerminalWidth(f *os.File) int {
 	if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil && size.Col > 0 {
 		return int(size.Col)
 	}
