@@ -19,7 +19,7 @@ import (
 // tag keeps the generator and its dependencies out of the shipped binary.
 func init() {
 	version = origin.Version(version)
-	root := program.Commands(version)
+	root := program.Manual(version)
 	root.DisableAutoGenTag = true
 	forMarkdown(root)
 	header := &doc.GenManHeader{Section: "1", Source: "dlm " + version, Manual: "Distributed lock manager"}

@@ -25,9 +25,10 @@ func newHealth(env environment) *cobra.Command {
 	listen := defaultListen
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Check whether a server on this machine is ready: exit code 0 if so, 1 if not",
-		Long: "health gives the same answer as /readyz. The exit code is 0 if the server knows the leader,\n" +
-			"has caught up and awaits no promotion. Otherwise it is 1, and health prints the reason.",
+		Short: "Check whether a server on this machine is ready",
+		Long: `Checks whether a server on this machine is ready, and prints the reason if it is not. The answer is
+the same as that of /readyz.`,
+		Example: examples("health", "health --listen 127.0.0.1:50061"),
 		Args:    noArguments,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags(), env) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -41,7 +42,7 @@ func newHealth(env environment) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&listen, "listen", listen, "the server's --listen address")
+	cmd.Flags().StringVar(&listen, "listen", listen, "the server's --listen `address`")
 	return cmd
 }
 

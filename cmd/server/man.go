@@ -15,8 +15,11 @@ import (
 // has where it is installed.
 func init() {
 	version = origin.Version(version)
+	program = "dlm-server"
 	cmd := newCommand(nil)
-	cmd.Use = "dlm-server"
+	for _, c := range append(cmd.Commands(), cmd) {
+		c.Long = pageOf(c).Prose()
+	}
 	cmd.DisableAutoGenTag = true
 	header := &doc.GenManHeader{Section: "8", Source: "dlm " + version, Manual: "Distributed lock manager"}
 	if err := doc.GenManTree(cmd, header, os.Args[1]); err != nil {

@@ -17,15 +17,11 @@ type oidcFlags struct {
 }
 
 func (o *oidcFlags) add(f *pflag.FlagSet) {
-	f.StringSliceVar(&o.issuers, "oidc-issuer", nil,
-		"accept the JWTs of these OpenID Connect issuers, NAME=URL,..., from clients that the\n"+
-			"permissions call @oidc:NAME:SUBJECT; needs an audience and TLS")
+	f.StringSliceVar(&o.issuers, "oidc-issuer", nil, "accept the JWTs of these issuers, NAME=URL,...; the permissions call their clients @oidc:NAME:SUBJECT; needs an audience and TLS")
 	f.StringSliceVar(&o.audiences, "oidc-audience", nil, "the `audience` that a JWT must name; use one that no other service accepts")
-	f.StringSliceVar(&o.issuerAudiences, "oidc-issuer-audience", nil,
-		"an issuer's own audiences, which replace --oidc-audience for it, NAME=AUDIENCE,...;\nrepeat a NAME to accept several")
-	f.StringSliceVar(&o.cas, "oidc-ca", nil, "CA certificates for an issuer's URL, NAME=FILE,... (default: the system's)")
-	f.StringSliceVar(&o.tokenFiles, "oidc-token-file", nil,
-		"for an issuer whose URL is a Kubernetes API server: the bearer token with which\nto fetch its keys, NAME=FILE,...")
+	f.StringSliceVar(&o.issuerAudiences, "oidc-issuer-audience", nil, "an issuer's own audiences; NAME=AUDIENCE,... replaces --oidc-audience for that issuer; repeat a NAME to accept several")
+	f.StringSliceVar(&o.cas, "oidc-ca", nil, "CAs for an issuer's URL, NAME=FILE,...; by default, the system's")
+	f.StringSliceVar(&o.tokenFiles, "oidc-token-file", nil, "bearer token for an issuer's keys, NAME=FILE,...; for an issuer whose URL is a Kubernetes API server")
 }
 
 func (o *oidcFlags) options() (grpcserver.OIDC, error) {

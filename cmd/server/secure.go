@@ -10,9 +10,9 @@ import (
 
 // addTLS gives the server the flags that are about certificates.
 func addTLS(f *pflag.FlagSet, t *grpcserver.TLS) {
-	f.StringVar(&t.Cert, "tls-cert", "", "server certificate file; enables TLS on all connections and requires clients\nto authenticate; needs --tls-key and --tls-client-ca ('dlm certs' creates them)")
-	f.StringVar(&t.Key, "tls-key", "", "private key file for --tls-cert")
-	f.StringVar(&t.ClientCA, "tls-client-ca", "", "file with the CA certificates that verify clients and other members")
+	f.StringVar(&t.Cert, "tls-cert", "", "server certificate `file`, which enables mutual TLS; all connections are then encrypted, and clients must authenticate; needs --tls-key and --tls-client-ca ('dlm certs' creates them)")
+	f.StringVar(&t.Key, "tls-key", "", "private key `file` for --tls-cert")
+	f.StringVar(&t.ClientCA, "tls-client-ca", "", "`file` with the CAs that verify clients and members")
 }
 
 // checkTLS takes all of the flags, or none: with some of them the server would be half open.

@@ -25,6 +25,7 @@ import (
 	"dlm/cmd/dlm/internal/pools"
 	"dlm/cmd/dlm/internal/program"
 	"dlm/cmd/dlm/internal/script"
+	"dlm/cmd/internal/help"
 	"dlm/test/kit/testsize"
 )
 
@@ -86,7 +87,7 @@ func TestDocs(t *testing.T) {
 			fmt.Fprintf(&b, "| [`%s`](#dlm-%[1]s) | %s |\n", cmd.Name(), cmd.Short)
 		}
 	}
-	_, codes, _ := strings.Cut(exit.Help, "\n")
+	_, codes, _ := strings.Cut(help.ExitTable(exit.All()), "\n")
 	fmt.Fprintf(&b, "\n## Global flags\n\n```\n%s```\n\n## Exit codes\n\n```\n%s\n```\n", root.PersistentFlags().FlagUsagesWrapped(100), codes)
 	for _, cmd := range root.Commands() {
 		document(t, &b, cmd)
@@ -113,8 +114,7 @@ func document(t *testing.T, b *reference, cmd *cobra.Command) {
 	for _, alias := range cmd.Aliases {
 		fmt.Fprintf(b, "Alias: `%s`.\n\n", alias)
 	}
-	long := strings.Replace(cmd.Long, exit.Help, "", 1)
-	for _, paragraph := range strings.Split(long, "\n\n") {
+	for _, paragraph := range strings.Split(help.Page{Command: cmd}.Prose(), "\n\n") {
 		see := b.earlier(paragraph, cmd)
 		switch {
 		case paragraph == "":
@@ -130,8 +130,11 @@ func document(t *testing.T, b *reference, cmd *cobra.Command) {
 	if cmd.Runnable() {
 		b.flags(cmd)
 	}
+	if codes := listedCodes(cmdline.SubcommandName(cmd)); codes != nil {
+		fmt.Fprintf(b, "[Exit codes](#exit-codes): %s.\n\n", strings.Join(codes, ", "))
+	}
 	if cmd.Example != "" {
-		fmt.Fprintf(b, "```sh\n%s\n```\n", strings.Join(examples(cmd), "\n"))
+		fmt.Fprintf(b, "```sh\n%s\n```\n", strings.Join(help.Examples(cmd), "\n"))
 	}
 	view, ok := printed[cmdline.SubcommandName(cmd)]
 	switch hasOutput := cmd.Flags().Lookup("output") != nil; {
@@ -218,19 +221,6 @@ func fields(t *testing.T, b *reference, cmd *cobra.Command, typ reflect.Type, in
 	}
 }
 
-var exampleStart = regexp.MustCompile(`(?m)^  \b`)
-
-// examples splits a subcommand's examples into commands, which may span lines.
-func examples(cmd *cobra.Command) []string {
-	var all []string
-	for _, e := range exampleStart.Split("\n"+cmd.Example, -1) {
-		if e = strings.Trim(e, "\n"); e != "" {
-			all = append(all, e)
-		}
-	}
-	return all
-}
-
 // prelude has the commands that set up each subcommand's examples.
 var prelude = map[string]string{
 	"acquire": `eval "$(dlm acquire other --ttl 1m --export)"`,
@@ -279,7 +269,7 @@ func TestExamples(t *testing.T) {
 		if cmd.Runnable() && cmd.Example == "" {
 			t.Errorf("%s has no example", cmd.CommandPath())
 		}
-		for i, example := range examples(cmd) {
+		for i, example := range help.Examples(cmd) {
 			t.Run(fmt.Sprintf("%s/%d", verb, i+1), func(t *testing.T) {
 				if verb >= "m" {
 					testsize.Slow(t)

@@ -53,7 +53,7 @@ func TestMain(m *testing.M) {
 			args = append([]string{"--connect-timeout", "1m"}, args...) // a machine may be slow
 		}
 		extendTimeouts()
-		os.Exit(program.Run(version, args))
+		os.Exit(requireListed(args, program.Run(version, args)))
 	}
 	_ = os.Setenv(config.FileVariable, os.DevNull) // not the files of this machine or user
 	// The tests mostly wait for leases to expire, so many can run in parallel.

@@ -30,11 +30,11 @@ func NewCerts() *cobra.Command {
 		Short: "Create TLS certificates for servers and clients",
 		Long: `Creates a certificate authority (CA) and certificates signed by it, as files in one directory.
 With these certificates, servers encrypt all connections and authenticate their clients (mutual TLS).
-If you already have a CA, use that instead.
 
-  dlm certs ca                                        create the CA
-  dlm certs issue server --host a.example,b.example   for the servers
-  dlm certs issue alice                               for a client`,
+If you already have a CA, use that instead.`,
+		Example: `  dlm certs ca &&                                         # create the CA
+    dlm certs issue server --host a.example,b.example &&  # for the servers
+    dlm certs issue alice                                 # for a client`,
 		Args: cmdline.NoArguments,
 	}
 	cmd.AddCommand(newCertsCA(), newCertsIssue())
@@ -76,7 +76,9 @@ func newCertsIssue() *cobra.Command {
 		Use:   "issue NAME",
 		Short: "Issue a certificate for a server or a client",
 		Long: `Creates NAME.crt and NAME.key, signed by the CA in --dir. NAME is the client's identity, which
-operators see and permissions refer to. It may be a URI such as spiffe://example.org/billing.
+operators see and permissions refer to.
+
+It may be a URI such as spiffe://example.org/billing.
 
 With --host, the certificate is for servers. All members of a cluster must use the same NAME, because
 they reject peers with any other. They can share one certificate that lists all hosts, or each have its

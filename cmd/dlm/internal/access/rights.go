@@ -25,8 +25,10 @@ func NewRights(g *cli.Globals) *cobra.Command {
 		Use:   "rights",
 		Short: "Show the cluster's permissions",
 		Long: `Prints the cluster's permissions (its access control list) in the format that 'dlm rights set'
-reads. Without rules, every client that can connect may do everything. Otherwise, anything that no rule
-allows is denied.
+reads.
+
+Without rules, every client that can connect may do everything. Otherwise, anything that no rule allows
+is denied.
 
   @deploy = ci bob                     # a role and its members
   @deploy  acquire,append  deploy/*    # a trailing * matches a prefix
@@ -98,8 +100,9 @@ func newRightsTest(g *cli.Globals) *cobra.Command {
 		Use:   "test WHO VERB [NAME]",
 		Short: "Check a client's permission and show the matching rule",
 		Long: `Checks whether the client WHO (- for yourself) has the permission VERB on the lock or file NAME,
-and prints the line that allows it. VERB is acquire, share, read, append, revoke, pools or operate. Exits with
-0 if the operation is allowed and with 76 if it is denied.`,
+and prints the line that allows it. VERB is acquire, share, read, append, revoke, pools or operate.
+
+Exits with 0 if the operation is allowed and with 76 if it is denied.`,
 		Example: `  dlm rights test alice acquire deploy/web
   dlm rights test - operate -o json`,
 		Args: cmdline.Arguments(2, 3),

@@ -41,8 +41,10 @@ func newRightsSet(g *cli.Globals) *cobra.Command {
 		Short: "Replace the cluster's permissions",
 		Long: `Atomically replaces the cluster's permissions with the contents of FILE, or of standard input if
 FILE is -, and prints what changes. The new permissions must give you operate, so that the cluster
-always has an operator. If FILE contains the line '# version N' that 'dlm rights' prints, the command
-fails if the permissions have changed since that version.
+always has an operator.
+
+If FILE contains the line '# version N' that 'dlm rights' prints, the command fails if the permissions
+have changed since that version.
 
 A line that cannot mean what it seems to, such as one with commas between names, is an error. Three
 changes require --yes: the first rules, which lock out every client that they do not name; an empty

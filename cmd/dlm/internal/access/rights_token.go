@@ -23,8 +23,10 @@ func newRightsToken(g *cli.Globals) *cobra.Command {
 		Use:   "token NAME",
 		Short: "Create an access token for a client without a certificate",
 		Long: `Creates an access token and prints it. The token cannot be shown again, because the cluster stores
-only its hash, as a line of the permissions. A client that presents it is authenticated as NAME, as if
-it had a certificate with that name. Revoke it with 'dlm rights withdraw'.
+only its hash, as a line of the permissions.
+
+A client that presents it is authenticated as NAME, as if it had a certificate with that name. Revoke it
+with 'dlm rights withdraw'.
 
 With --expires, the token cannot start new work after that time. Its client keeps its locks and its
 places in queues. 'dlm rights' shows the date.
@@ -81,8 +83,10 @@ func newRightsWithdraw(g *cli.Globals) *cobra.Command {
 		Use:   "withdraw NAME|HASH",
 		Short: "Revoke access tokens",
 		Long: `Revokes all access tokens of the client NAME, or the token whose hash starts with HASH (at least 8
-digits; see 'dlm rights'). The change takes effect immediately. A client that uses a revoked token keeps
-its locks and can release them, but cannot acquire more. Certificates and other tokens are unaffected.
+digits; see 'dlm rights'). The change takes effect immediately.
+
+A client that uses a revoked token keeps its locks and can release them, but cannot acquire more.
+Certificates and other tokens are unaffected.
 
 The token's line stays in the permissions, so that the client can be told the reason. If you delete the
 line, the client can no longer connect, and its locks expire with its lease once its connection

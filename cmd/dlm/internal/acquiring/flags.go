@@ -44,26 +44,27 @@ type Flags struct {
 // single write.
 func (f *Flags) Add(g *cli.Globals, cmd *cobra.Command, hold bool) {
 	flags := cmd.Flags()
-	flags.Var(cmdline.PositiveDuration(&f.Ttl), "ttl", "lease duration: the lock expires this long after the last "+
-		"renewal (default: the cluster's default-ttl, initially 30s)")
+	flags.Var(cmdline.PositiveDuration(&f.Ttl), "ttl", "lease duration (default: the cluster's default-ttl); "+
+		"the lock expires this long after the last renewal; default-ttl is initially 30s")
 	f.AddWait(g, flags)
-	flags.StringVar(&f.value, "value", "", "text to show in 'dlm locks' (default: host name and process ID)")
+	flags.StringVar(&f.value, "value", "",
+		"`text` to show in 'dlm locks'; by default, the host name and process ID")
 	flags.StringVar(&f.label, "label", "",
-		"`text` that names this run in listings and the history, instead of the command's name ("+envLabel+")")
+		"`text` that names this run ("+envLabel+"); listings and the history show it instead of the command's name")
 	if hold {
 		flags.BoolVar(&f.Shared, "shared", false, "acquire the lock in shared mode")
 		f.AddPermits(flags)
 		f.addSelect(g, cmd)
 		flags.Var(cmdline.Duration(&f.HoldLimit), "hold-limit",
-			"expire the lock after this long, even if the session is renewed (default: no limit)")
-		flags.Var(cmdline.Duration(&f.LockDelay), "lock-delay", "if the lock is lost, grant it to nobody for this long")
+			"expire the lock after this long, despite renewals; by default there is no limit")
+		flags.Var(cmdline.Duration(&f.LockDelay), "lock-delay", "grant a lost lock to nobody for this long")
 	}
 }
 
 func (f *Flags) AddWait(g *cli.Globals, flags *pflag.FlagSet) {
 	flags.Var(cmdline.Duration(&f.Wait), "wait",
-		"wait at most this long, then exit with 71; 0 is like --try (default: no limit)")
-	flags.BoolVar(&f.Try, "try", false, "exit with 71 instead of waiting if the lock is not free")
+		"wait at most this long (default: no limit); then exit with 71; 0 is like --try")
+	flags.BoolVar(&f.Try, "try", false, "do not wait if the lock is not free; exit with 71 instead")
 	flags.BoolVarP(&g.Quiet, "quiet", "q", false, "do not report waiting or a lock that is not free")
 }
 
@@ -104,7 +105,7 @@ func (f *Flags) deadlineAt(now time.Time) time.Time {
 
 func (f *Flags) AddPermits(flags *pflag.FlagSet) {
 	flags.Var(cmdline.PositiveCount(&f.Permits), "permits",
-		"use the lock as a semaphore with this `number` of permits; all holders must pass the same number")
+		"use a semaphore with this `number` of permits; all holders must pass the same number")
 	flags.BoolVar(&f.Pool, "pool", false, "take slots of a pool that 'dlm pools' has defined")
 	flags.Var(cmdline.PositiveCount(&f.Weight), "weight", "`number` of permits or slots to take (default: 1)")
 }

@@ -10,6 +10,7 @@ import (
 
 func (f *Flags) addSelect(g *cli.Globals, cmd *cobra.Command) {
 	cmd.Flags().Var(cmdline.Selector(&f.Selector, "use --pool to take any slot"), "select",
-		"take only named slots that meet all terms (=, !=, >=, <), as in 'os=android,version>=13'; implies --pool")
+		"take named slots, as in 'os=android,version>=13'; "+
+			"they must meet all terms (=, !=, >=, <); implies --pool")
 	_ = cmd.RegisterFlagCompletionFunc("select", complete.Selector(g))
 }

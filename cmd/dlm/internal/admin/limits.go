@@ -110,8 +110,9 @@ func NewLimits(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "limits",
 		Short: "Show the cluster's limits",
-		Long: `Shows the cluster-wide limits. A request that would exceed one fails with exit code 75, or with 2
-if the request itself is too large. Change a limit with 'dlm limits set'.`,
+		Long: `Shows the cluster-wide limits. Change a limit with 'dlm limits set'.
+
+A request that would exceed a limit fails with exit code 75, or with 2 if the request itself is too large.`,
 		Example: `  dlm limits
   dlm limits -o json
   dlm limits set default-ttl 45s`,
@@ -159,8 +160,9 @@ func newLimitsSet(g *cli.Globals) *cobra.Command {
 		Use:   "set LIMIT VALUE",
 		Short: "Change one of the cluster's limits",
 		Long: `Changes one limit for the whole cluster, effective immediately. Write durations as 30s, 5m, 1h30m
-or 7d, and sizes as 65536, 64KiB, 16MiB or 1GiB. Lowering a limit does not affect existing sessions,
-locks or files.`,
+or 7d, and sizes as 65536, 64KiB, 16MiB or 1GiB.
+
+Lowering a limit does not affect existing sessions, locks or files.`,
 		Example: `  dlm limits set default-ttl 45s
   dlm limits set append-bytes 512KiB`,
 		Args: func(cmd *cobra.Command, args []string) error {

@@ -14,7 +14,6 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/complete"
-	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
@@ -62,7 +61,7 @@ func NewRevoke(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke NAME | revoke --session ID",
 		Short: "Revoke a lock or a session",
-		Long:  revokeLong + exit.Help,
+		Long:  revokeLong,
 		Example: `  dlm revoke deploy --token 3652135817330689 --why "wrong version, call Ann"
   dlm revoke --session 3933610794022698 --why "host is being replaced"
   dlm revoke deploy --token 3652135817330689 --now --why "host is dead"`,
@@ -76,13 +75,15 @@ func NewRevoke(g *cli.Globals) *cobra.Command {
 	flags.Var(cmdline.ID(&f.token), "token",
 		"revoke only the hold with this token `number` (default: all holds of the lock)")
 	flags.StringVar(&f.why, "why", "", "reason to report to the holder and write to the server's log")
-	flags.BoolVar(&f.now, "now", false, "do not wait for the holder to stop; see the warning above")
+	flags.BoolVar(&f.now, "now", false,
+		"do not wait for the holder to stop, which is unsafe unless it is dead or its resources check fencing tokens")
 	return cmd
 }
 
 const revokeLong = `Revokes all holds of the lock NAME, or the one selected by --token. With --session, revokes a
-session with all its holds and waits. The tokens become invalid immediately, so appends and renewals
-that use them fail.
+session with all its holds and waits.
+
+The tokens become invalid immediately, so appends and renewals that use them fail.
 
 Take the token from 'dlm locks NAME'. Without --token, dlm revokes whoever holds the lock at that
 moment, so a late or repeated command stops the next job.
@@ -97,9 +98,7 @@ The holder receives the text of --why. The server logs it with the caller's user
 
 WARNING: --now skips the wait. The next holder may get the lock while the previous one is still
 working, until that one learns of the revocation or its lease expires. Use --now only if the holder is
-dead or every resource that it touches checks fencing tokens.
-
-`
+dead or every resource that it touches checks fencing tokens.`
 
 // check validates the arguments against the flags.
 func (f *revokeFlags) check(cmd *cobra.Command, args []string) error {

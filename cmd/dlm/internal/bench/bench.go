@@ -27,14 +27,18 @@ func New(g *cli.Globals) *cobra.Command {
 	var beside string
 	o := loadgen.DefaultOptions()
 	var what strings.Builder
+	var names []string
 	for _, w := range loadgen.Workloads() {
+		names = append(names, w.Name)
 		fmt.Fprintf(&what, "  %-11s %s\n", w.Name, w.What)
 	}
 	cmd := &cobra.Command{
 		Use:   "bench [WORKLOAD]",
 		Short: "Run a benchmark against a server",
-		Long: `Generates load through the client library and reports throughput and latency. The server runs
-normally: it syncs writes before responding, tracks sessions and detects duplicates.
+		Long: `Generates load through the client library and reports throughput and latency. WORKLOAD is one
+of ` + strings.Join(names, ", ") + `.
+
+The server runs normally: it syncs writes before responding, tracks sessions and detects duplicates.
 
 Without --rate, each worker starts an operation when its previous one completes (closed loop). With
 --rate, operations follow a fixed schedule and latency is measured from the scheduled start, so stalls
@@ -46,9 +50,11 @@ Each figure is the median over the runs. Use an otherwise idle machine, and comp
 measured side by side. With -o json, prints the options, every run and the medians.`,
 		Example: `  dlm bench pairs --workers 1024
   dlm bench handoff --workers 8 -o json
-  dlm bench pairs --workers 512 --rate 20000 --deadline 1s --admin 127.0.0.1:50052
+  dlm bench pairs --workers 512 --rate 20000 --deadline 1s \
+    --admin 127.0.0.1:50052
   dlm bench held --locks 100000
-  dlm bench keepalives --sessions 100000 --connections 100 --duration 30s --admin 127.0.0.1:50052`,
+  dlm bench keepalives --sessions 100000 --connections 100 --duration 30s \
+    --admin 127.0.0.1:50052`,
 		Args:              cmdline.Arguments(0, 1),
 		ValidArgsFunction: completeWorkload,
 		RunE: func(cmd *cobra.Command, args []string) error {

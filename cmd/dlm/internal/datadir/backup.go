@@ -69,8 +69,9 @@ func NewBackup(g *cli.Globals) *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Back up a running server",
 		Long: `Writes a backup to FILE, or to standard output if FILE is -. The backup contains the limits,
-permissions, pools, counters and stored files as of one log index. It does not contain sessions or locks. The
-server keeps serving during the backup.
+permissions, pools, counters and stored files as of one log index.
+
+It does not contain sessions or locks. The server keeps serving during the backup.
 
 dlm writes to a temporary file and renames it to FILE after syncing and verifying it. An existing FILE
 is replaced only with --force. A backup on standard output may be truncated by a failure, so verify it

@@ -99,9 +99,10 @@ func newDebugWAL() *cobra.Command {
 		Use:   "wal DIR",
 		Short: "Verify a data directory and list its log, snapshots and files",
 		Long: `Reads a data directory without modifying it. Verifies the snapshots, the write-ahead log and the
-stored files against their checksums, and prints the state that a server would recover. Stop the server
-first: a copy of a running server's directory can read as corrupt. No server can start on DIR until
-this command exits.
+stored files against their checksums, and prints the state that a server would recover.
+
+Stop the server first: a copy of a running server's directory can read as corrupt. No server can start
+on DIR until this command exits.
 
 If data is corrupt, prints the file, the offset and what to do, and exits with 74. Exits with 73 if
 DIR is not a data directory.

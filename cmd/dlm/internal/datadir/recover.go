@@ -35,10 +35,12 @@ func NewRecover() *cobra.Command {
 	var o offline.Recovery
 	cmd := &cobra.Command{
 		Use:   "recover DIR",
-		Short: "Create a new cluster from a surviving member after quorum is lost for good",
+		Short: "Create a new cluster from a survivor after quorum is lost for good",
 		Long: `Creates a new cluster from DIR, the data directory of a stopped member. Use it only if a majority of
-the voters is permanently lost. If they can be restarted instead, nothing is lost. If several members
-survive, use the one with the highest log index, which 'dlm debug wal DIR' prints.
+the voters is permanently lost.
+
+If they can be restarted instead, nothing is lost. If several members survive, use the one with the
+highest log index, which 'dlm debug wal DIR' prints.
 
 Files, pools and limits survive; sessions and locks do not. Committed writes that had not reached this
 member are lost. New fencing tokens are higher than all old ones. Former members that come back are
@@ -78,9 +80,10 @@ DIR.former is renamed to DIR.former-N.`,
 		},
 	}
 	out.Add(cmd)
-	cmd.Flags().BoolVar(&o.Now, "now", false, "grant locks immediately")
+	cmd.Flags().BoolVar(&o.Now, "now", false,
+		"grant locks immediately, which is unsafe unless all clients are stopped or their resources check fencing tokens")
 	cmd.Flags().Var(cmdline.Duration(&o.Wait), "wait",
-		"how long the recovered server waits after starting before it grants locks; 0 means the cluster's max-ttl")
+		"how long the recovered server waits after starting before it grants locks (default: the cluster's max-ttl)")
 	cmd.Flags().StringVar(&o.Into, "data", "", "create the new cluster in this `directory` and leave DIR unchanged")
 	cmd.Flags().Uint64Var(&o.TokenFloor, "token-floor", 0, "grant no `token` below this one")
 	return cmd

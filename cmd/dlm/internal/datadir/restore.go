@@ -36,8 +36,10 @@ func NewRestore() *cobra.Command {
 		Use:   "restore BACKUP",
 		Short: "Create a data directory from a backup",
 		Long: `Creates a data directory from BACKUP, a file written by 'dlm backup', or from standard input if
-BACKUP is -. The directory must be empty or not exist. Start the server on it as usual. If you
-are root, the files belong to the owner of the directory, or of its parent if it does not exist.
+BACKUP is -. The directory must be empty or not exist.
+
+Start the server on it as usual. If you are root, the files belong to the owner of the directory, or of
+its parent if it does not exist.
 
 A restore brings back the stored files, their lock bindings, the pools, limits and permissions. Sessions,
 locks and all changes after the backup are lost. The cluster gets a new ID, which tells clients that
@@ -77,7 +79,7 @@ was ever granted.
 		},
 	}
 	out.Add(cmd)
-	cmd.Flags().StringVar(&data, "data", "", "`directory` to create; must be empty or not exist")
+	cmd.Flags().StringVar(&data, "data", "", "`directory` to create, which must be empty or not exist")
 	cmd.Flags().Uint64Var(&floor, "token-floor", 0, "grant no `token` below this one")
 	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup and print a summary")
 	return cmd

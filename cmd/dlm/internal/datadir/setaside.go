@@ -23,8 +23,10 @@ func NewSetAside() *cobra.Command {
 		Use:   "set-aside DIR",
 		Short: "Rename the data directory of a stopped server",
 		Long: `Renames DIR, the data directory of a stopped server, to DIR.former-N with the first free number. It
-deletes nothing. Afterwards you can restore a backup into DIR, or let the server join a cluster as a
-new member. Use it where there is no mv, as in the container image.
+deletes nothing.
+
+Afterwards you can restore a backup into DIR, or let the server join a cluster as a new member. Use it
+where there is no mv, as in the container image.
 
 The command refuses a directory that a server is using. If DIR does not exist, it changes nothing and
 succeeds.`,

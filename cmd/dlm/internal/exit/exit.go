@@ -23,21 +23,6 @@ const (
 	Signal      = 128 // + the number of the signal that ended the command, or dlm
 )
 
-const Help = `Exit codes:
-      0  success
-      1  any other error
-      2  usage error
-     70  the lock was lost, or the token is not current
-     71  the lock was not acquired (--try, --wait), or a pool is still in use
-     72  no server responded, or the servers belong to different clusters
-     73  no such lock, session, file or pool
-     74  stored data is corrupt
-     75  a limit or quota was reached, or a server's disk is full
-     76  permission denied, or authentication failed
-    126  the command could not be executed (dlm lock)
-    127  the command was not found (dlm lock)
-  128+N  terminated by signal N`
-
 // Error makes dlm exit with a code. If err is nil, nothing is printed.
 type Error struct {
 	Code int

@@ -35,17 +35,17 @@ func NewAppend(g *cli.Globals) *cobra.Command {
 		Use:   "append NAME FILE",
 		Short: "Append to a stored file under a lock",
 		Long: `Appends standard input, or --data, to FILE under the lock NAME. The first append creates the file,
-even without data, and binds it to NAME. Input of up to 256 KiB is all or nothing, unless it exceeds
-the limit append-bytes. Larger input is sent as several appends under the same hold. If dlm fails or
-is interrupted, it says how many bytes it has appended and discarded.
+even without data, and binds it to NAME.
+
+Input of up to 256 KiB is all or nothing, unless it exceeds the limit append-bytes. Larger input is sent
+as several appends under the same hold. If dlm fails or is interrupted, it says how many bytes it has
+appended and discarded.
 
 With -f, complete lines are appended as they arrive, and an unfinished one at the end of input. Only
 a line that does not fit into one append is split. After a signal, dlm reads for up to another
 second, appends the complete lines within 5 s, and exits with 128+N.
 
-` + writerHelp + `
-
-` + exit.Help,
+` + writerHelp,
 		Example: `  dlm append journal journal.log --data 'one line
 '
   date | dlm append journal journal.log

@@ -37,7 +37,9 @@ func NewFiles(g *cli.Globals) *cobra.Command {
 		Use:   "files [PREFIX]",
 		Short: "List stored files and their locks",
 		Long: `Lists the stored files whose names start with PREFIX (default: all). Shows each file's lock, its
-length in bytes and its CRC-32C checksum. A file is bound to the lock used for its first append.`,
+length in bytes and its CRC-32C checksum.
+
+A file is bound to the lock used for its first append.`,
 		Example: `  dlm files
   dlm files logs/ -o json`,
 		Args:              cmdline.Arguments(0, 1),
@@ -71,8 +73,9 @@ func NewCat(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cat FILE",
 		Short: "Print a stored file",
-		Long: `Writes the contents of FILE to standard output. The file may grow meanwhile. If it is deleted or
-replaced, dlm stops with exit code 73.
+		Long: `Writes the contents of the stored file FILE to standard output.
+
+The file may grow meanwhile. If it is deleted or replaced, dlm stops with exit code 73.
 
 With -f, keeps printing new data until that happens, dlm is interrupted, or no server responds
 within --connect-timeout (exit code 72).`,

@@ -191,9 +191,7 @@ func NewRm(g *cli.Globals) *cobra.Command {
 		Short: "Delete a stored file",
 		Long: `Deletes FILE under the lock that it is bound to, which 'dlm files' shows.
 
-` + writerHelp + `
-
-` + exit.Help,
+` + writerHelp,
 		Example:           `  dlm rm journal.log --wait 5s`,
 		Args:              cmdline.OneName("rm", "file"),
 		ValidArgsFunction: complete.Files(g),

@@ -81,8 +81,9 @@ func NewHistory(g *cli.Globals) *cobra.Command {
 		Use:   "history [NAME]",
 		Short: "List past holds, and why they ended",
 		Long: `Lists the ended holds of the locks whose names start with NAME (default: all),
-the most recently ended first. 'dlm locks' shows the holds that have not ended. Without the
-permission to read the whole prefix, dlm shows only the lock of exactly that name.
+the most recently ended first. 'dlm locks' shows the holds that have not ended.
+
+Without the permission to read the whole prefix, dlm shows only the lock of exactly that name.
 
 The cluster records ` + HistoryRecords + `.
 When the history is full, the busiest locks lose their oldest records first. A try that failed is no
@@ -113,7 +114,7 @@ died or could not reach the cluster.`,
 	}
 	out.Add(cmd)
 	cmd.Flags().BoolVar(&filter.Lost, "lost", false, "list only the holds that expired, were revoked or were given up")
-	cmd.Flags().UintVarP(&filter.count, "limit", "n", 0, "list at most this `number` of holds; 0 means all")
+	cmd.Flags().UintVarP(&filter.count, "limit", "n", 0, "list at most this `number` of holds (default: all)")
 	cmd.Flags().Var(cmdline.PositiveDuration(&filter.since), "since",
 		"list only the holds that ended within this time")
 	cmd.Flags().StringVar(&filter.slot, "slot", "",

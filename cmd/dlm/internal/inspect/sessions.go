@@ -47,7 +47,9 @@ func NewSessions(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sessions",
 		Short: "List sessions with their owners and leases",
-		Long: `Lists the open sessions. INSTANCE counts the processes that have attached to the session. UNTIL
+		Long: `Lists the open sessions, with their owners and leases.
+
+INSTANCE counts the processes that have attached to the session. UNTIL
 is the time until the session and its locks expire unless it is renewed.`,
 		Example: `  dlm sessions
   dlm sessions -o json`,

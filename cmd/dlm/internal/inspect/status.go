@@ -47,7 +47,9 @@ func NewStatus(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's health and the size of its tables",
-		Long: `Shows the leader's member ID, its Raft term and log index, and the number of sessions, locks,
+		Long: `Shows the health of the cluster, and what to do if something needs attention.
+
+dlm prints the leader's member ID, its Raft term and log index, and the number of sessions, locks,
 waiters and files, the name under which you are authenticated, and where dlm's settings came from.
 For a cluster it also lists the members and says which of them may be stopped. If something needs
 attention, the last line says what to do next.

@@ -53,31 +53,24 @@ A nested 'dlm lock NAME' reuses the outer lock, unless it has --separate.
 If COMMAND starts several nested 'dlm lock NAME' commands at once, they run one at a time; with
 --permits or --pool, they share the permits and slots that the outer command took.
 
-With --permits, DLM_SLOTS lists the hold's slots, separated by commas: the lowest numbers below
---permits that no other holder has, one for each permit taken. It is not set for a --weight above 1024,
-or if a server is too old to assign slots, of which dlm warns. With --pool, it lists the lowest free slots
-in service. dlm waits while the pool is paused, and exits with 2 if it has too few slots in service.
+With --permits or --pool, DLM_SLOTS lists the hold's slots, separated by commas: the lowest free ones,
+one for each permit taken. It is not set for a --weight above 1024, or if a server is too old to assign
+slots, of which dlm warns. Named slots add DLM_SLOT_NAME, DLM_SLOT_DIRTY and a variable for each
+attribute. dlm waits while a pool is paused or the matching slots are disabled. It exits with 2 if too
+few slots match, or if a pool without names has too few in service. The guide to pools (docs/pools.md)
+lists all variables, and says when a slot is released as clean.
 
-` + namedSlotsHelp + `
-
-dlm holds the lock until the job has ended, including any nested 'dlm lock NAME'. When COMMAND exits,
-the processes left in its group get 1s to finish or to detach, or up to 10s while one of them runs or
-reads a pipe. Then they get SIGTERM, and SIGKILL 2s later, even if started with nohup. A hold limit
-shortens these times. Processes that have left the group continue without the lock, and must use the
-fencing token.
-
-If a signal has cancelled COMMAND, dlm stops all its descendants except daemons (setsid). They get
-SIGKILL --kill-after after COMMAND exits, and dlm renews the lease until then. A step that runs under
-'su -c' or 'runuser -c' is no daemon.
+When COMMAND exits, dlm stops the processes left in its group before it releases the lock, even those
+started with nohup. Processes that have left the group continue without the lock, and must use the
+fencing token. If a signal has cancelled COMMAND, dlm stops all its descendants except daemons (setsid).
+The guide to jobs (docs/jobs.md) says which process gets which signal, and when.
 
 If dlm cannot renew the lease, it stops all descendants before another client can get the lock,
-including daemons unless you pass --spare-daemons. It
-sends SIGTERM when a quarter of the TTL remains (at most 10s), and SIGKILL when a twentieth remains
-(at most 2s). If an operator revokes the lock, dlm sends SIGTERM immediately and SIGKILL after
---kill-after, but no later than the lease as of the revocation allows. That leaves at least half the TTL
-while renewals work. The next holder waits until they have all exited, unless the operator used --now.
-dlm cannot signal processes of another user (sudo), so run dlm itself as that user. On macOS it
-signals only COMMAND's process group and nested commands.
+including daemons unless you pass --spare-daemons. If an operator revokes the lock, dlm sends SIGTERM
+immediately and SIGKILL after --kill-after, but no later than the lease as of the revocation allows.
+That leaves at least half the TTL while renewals work. The next holder waits until they have all
+exited, unless the operator used --now. dlm cannot signal processes of another user (sudo), so run dlm
+itself as that user. On macOS it signals only COMMAND's process group and nested commands.
 
 A watchdog process leads the group. If dlm is killed, the watchdog sends SIGTERM immediately and
 releases the lock once they have all exited. If dlm is suspended, the watchdog stops them before
@@ -92,16 +85,14 @@ deadlock, whatever the order of the names, and are served in arrival order. DLM_
 and the variables of slots refer to the name that sorts last; pass the other names to 'dlm append' and 'dlm renew'
 explicitly. Their dirty slots stay dirty. Losing any of the locks terminates COMMAND.
 
-The lock's history records COMMAND's exit code, and whether dlm had to stop it.
-
-` + exit.Help,
+The lock's history records COMMAND's exit code, and whether dlm had to stop it.`,
 		Example: `  dlm lock nightly-report -- ./report.sh
   dlm lock deploy --try -- sh -c 'echo "token $DLM_TOKEN"; ./deploy'
   dlm lock db --wait 30s --ttl 10s --hold-limit 1h -- ./migrate
-  dlm lock catalogue --shared -- ./read-it
   dlm lock deploys --permits 4 -- ./deploy
-  dlm lock accounts/7 accounts/3 -- ./migrate
-  dlm lock nightly --try -q -E 0 --at-least 1m -- ./report.sh`,
+  dlm lock nightly --try -q -E 0 --at-least 1m -- ./report.sh
+  dlm lock catalogue --shared -- ./read-it
+  dlm lock accounts/7 accounts/3 -- ./migrate`,
 		Args:              lockArgs,
 		ValidArgsFunction: complete.Lock(g),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -129,19 +120,19 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.
 	}
 	f.Add(g, cmd, true)
 	cmd.Flags().Var(cmdline.Duration(&f.AtLeast), "at-least",
-		"hold the lock for at least this long, even if COMMAND exits earlier")
+		"keep the lock this long, even if COMMAND has exited")
 	cmd.Flags().Var(cmdline.PositiveDuration(&f.killAfter), "kill-after",
-		"time for a cancelled or revoked job to stop before SIGKILL; the lease limits it after a revocation")
+		"time to stop before SIGKILL; for a cancelled job, or a revoked one as far as the lease allows")
 	cmd.Flags().BoolVar(&f.leaveRunning, "leave-running", false,
-		"let COMMAND's background processes continue without the lock")
+		"let background processes outlive the lock")
 	cmd.Flags().BoolVar(&f.spareDaemons, "spare-daemons", false,
-		"let COMMAND's daemons continue even if the lock is lost")
+		"let daemons continue even if the lock is lost")
 	cmd.Flags().IntSliceVar(&f.disableOn, "disable-on-exit", nil,
-		"disable the named slots at their release if COMMAND exits with one of these `codes`, as in 98,99")
+		"disable the named slots after these exit `codes`; list COMMAND's codes, as in 98,99")
 	cmd.Flags().BoolVar(&f.separate, "separate", false,
-		"with --select, take a hold of its own inside a 'dlm lock' of the same pool, none of whose slots may match")
+		"take other slots than the enclosing 'dlm lock'; needs a --select that none of its slots matches")
 	cmd.Flags().Uint8VarP(&f.conflictCode, "conflict-exit-code", "E", exit.NotAcquired,
-		"exit with this `code` if the lock is not free")
+		"exit `code` if the lock is not free")
 	return cmd
 }
 

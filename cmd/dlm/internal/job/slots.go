@@ -12,12 +12,6 @@ import (
 	"dlm/cmd/dlm/internal/stdio"
 )
 
-const namedSlotsHelp = `In a pool with named slots (see 'dlm pools apply'), COMMAND gets DLM_SLOT_NAME, DLM_SLOT_NUMBER and a
-variable for each attribute, such as DLM_SLOT_SERIAL. The values of several slots are joined by commas, and
-DLM_SLOT_0_NAME onwards have them one by one. DLM_SLOT_DIRTY is 1 if a slot needs a cleanup, or else 0.
-dlm releases the slots as clean only if COMMAND exits with 0, the lock was not lost, and no signal asked the
-job to end. dlm waits while the matching slots are disabled, and exits with 2 if too few exist.`
-
 const maxExitCode = 255
 
 // checkSlotFlags refuses the uses of --select, --separate and --disable-on-exit that can never work.

@@ -20,7 +20,7 @@ func newMembersBootstrap(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "bootstrap",
 		Aliases: []string{"found"},
-		Short:   "Bootstrap a cluster from servers that all have --join  (alias: found)",
+		Short:   "Bootstrap a cluster from servers that all have --join",
 		Long: `Creates a cluster from servers that were all started with --join and an empty data directory. Such
 servers never bootstrap a cluster by themselves, so run this command once.
 

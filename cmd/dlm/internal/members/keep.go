@@ -22,9 +22,10 @@ func newMembersKeep(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keep MEMBER...",
 		Short: "Shrink the cluster to the given members",
-		Long: `Removes every member except those given by ID, name or address. It first transfers leadership to a
-member that stays, and then removes the others one at a time. When it returns, you can stop their
-servers all at once.
+		Long: `Removes every member except those given by ID, name or address.
+
+It first transfers leadership to a member that stays, and then removes the others one at a time. When it
+returns, you can stop their servers all at once.
 
 If there is no other member, the command changes nothing and succeeds. Otherwise every MEMBER must
 be a ready member, so a misspelled name removes nobody. Repeat an interrupted command to finish it.

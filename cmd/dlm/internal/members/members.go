@@ -41,7 +41,7 @@ STATE is one of:
   catches up  more than about 2 s behind the log, or waiting for its promotion
   silent      unreachable
   leaves      being removed
-  differs     its lock table has diverged, and no majority says which one is right
+  differs     its lock table has diverged, and no majority says which is right
 
 During a stall, a voter that the leader waits for shows "blocks commits".
 

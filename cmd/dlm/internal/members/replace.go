@@ -22,9 +22,11 @@ func newMembersReplace(g *cli.Globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "replace OLD NEW",
 		Short: "Replace a member with a new one",
-		Long: `Waits until the member NEW has caught up, and then removes OLD. NEW, or an older spare, is promoted in
-the same step, so the cluster never tolerates fewer failures than before. If a spare has OLD's vote, it
-hands it to NEW within 10s. Start NEW first, with --join and an empty data directory.
+		Long: `Waits until the member NEW has caught up, and then removes OLD. Start NEW first, with --join and an
+empty data directory.
+
+NEW, or an older spare, is promoted in the same step, so the cluster never tolerates fewer failures than
+before. If a spare has OLD's vote, it hands it to NEW within 10s.
 
 Give OLD by its ID, from 'dlm members'. A name or an address means whichever member has it at that
 moment, so a late or repeated command could remove a server that was rebuilt meanwhile.

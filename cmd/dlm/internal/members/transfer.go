@@ -17,8 +17,10 @@ func newMembersTransfer(g *cli.Globals) *cobra.Command {
 		Use:   "transfer [MEMBER]",
 		Short: "Transfer leadership to another voter",
 		Long: `Transfers leadership to MEMBER, or to the voter whose log is most up to date. Clients see a pause of
-a few milliseconds, and keep their sessions, locks and places in queues. In a cluster of two, the
-learner becomes the voter. A leader whose disk is clearly worse than the others' hands over again.`,
+a few milliseconds, and keep their sessions, locks and places in queues.
+
+In a cluster of two, the learner becomes the voter. A leader whose disk is clearly worse than the
+others' hands over again.`,
 		Example: `  dlm members transfer
   dlm members transfer b.example:50051`,
 		Args:              cmdline.Arguments(0, 1),

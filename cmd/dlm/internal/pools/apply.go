@@ -30,7 +30,9 @@ func newApply(g *cli.Globals) *cobra.Command {
 		Use:   "apply FILE",
 		Short: "Define or change a pool of named slots",
 		Long: `Stores the inventory in the YAML file FILE (- for standard input) in one change, and prints what
-changes. It is safe to repeat. 'dlm pools NAME --inventory' prints such a file:
+changes. It is safe to repeat.
+
+'dlm pools NAME --inventory' prints such a file:
 
   pool: phones
   slots:
@@ -64,7 +66,7 @@ slot becomes dirty. Waiters that too few slots match afterwards are rejected.`,
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the changes or the refusal, but change nothing")
 	cmd.Flags().BoolVar(&f.prune, "prune", false, "remove the slots that the file lacks")
 	cmd.Flags().BoolVar(&f.nameHeld, "name-held", false,
-		"give a pool its first names while it has holders; the file must order the slots as they do")
+		"give a pool its first names while it has holders, in which case the file must order the slots as they do")
 	f.out.Add(cmd)
 	return cmd
 }

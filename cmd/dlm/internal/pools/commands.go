@@ -26,10 +26,11 @@ func newSet(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAME --size N",
 		Short: "Define or resize a pool",
-		Long: `Gives the pool NAME the slots 0 to N-1, also while it is in use. Size 0 pauses it. A semaphore can
-become a pool under running jobs, but a lock that is held with --shared cannot. Waiters get new slots at
-once. Holders keep their slots beyond the size, which are not granted again. A pool with named slots
-changes only by 'dlm pools apply'.
+		Long: `Gives the pool NAME the slots 0 to N-1, also while it is in use. Size 0 pauses it.
+
+A semaphore can become a pool under running jobs, but a lock that is held with --shared cannot. Waiters
+get new slots at once. Holders keep their slots beyond the size, which are not granted again. A pool
+with named slots changes only by 'dlm pools apply'.
 
 ` + waitHelp,
 		Example: `  dlm pools set gpus --size 8
@@ -68,11 +69,12 @@ func newDisable(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "disable NAME {SLOT... | --select SELECTOR}",
 		Short: "Take slots out of service",
-		Long: `Stops granting slots of the pool NAME. A SLOT is a name, or a number from 0. Disabled slots stay disabled
-whatever the size becomes, and their holders keep them until they release. Several slots are disabled in one
-change, or one after the other while a server is too old for that. Only a pool without names may reject waiters.
-With several slots, put --wait after them. --select skips the slots that are disabled already, so they keep
-their reason, but --wait covers them too.
+		Long: `Stops granting slots of the pool NAME. A SLOT is a name, or a number from 0.
+
+Disabled slots stay disabled whatever the size becomes, and their holders keep them until they release.
+Several slots are disabled in one change, or one after the other while a server is too old for that.
+Only a pool without names may reject waiters. With several slots, put --wait after them. --select skips
+the slots that are disabled already, so they keep their reason, but --wait covers them too.
 
 ` + waitHelp,
 		Example:           `  dlm pools disable gpus 3 --why "the fan is broken" --wait`,
@@ -111,9 +113,10 @@ func newEnable(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "enable NAME {SLOT... | --select SELECTOR}",
 		Short: "Return disabled slots to service",
-		Long: `Undoes 'dlm pools disable'. A waiter can get the slots at once. One that needs more keeps its
-place in the queue. If that leaves the pool blocked, dlm prints a warning, and still exits with 0.
-Named slots return dirty.`,
+		Long: `Undoes 'dlm pools disable'. A waiter can get the slots at once.
+
+One that needs more keeps its place in the queue. If that leaves the pool blocked, dlm prints a warning,
+and still exits with 0. Named slots return dirty.`,
 		Example:           `  dlm pools enable gpus 2 3`,
 		ValidArgsFunction: complete.PoolAndSlot(g, client.PoolInfo.SlotDisabled),
 		RunE: func(cmd *cobra.Command, args []string) error {

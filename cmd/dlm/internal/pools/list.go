@@ -29,14 +29,16 @@ func New(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pools [NAME]",
 		Short: "List, resize and repair pools of slots",
-		Long: `A pool is a semaphore whose size the cluster stores. Jobs take its slots with --pool. 'dlm pools apply'
+		Long: `Lists the pools that you may read, and their disabled slots. With NAME, shows each slot of that pool
+with its holder.
+
+A pool is a semaphore whose size the cluster stores. Jobs take its slots with --pool. 'dlm pools apply'
 gives the slots names and attributes, by which jobs can --select them.
 
-Lists the pools that you may read, and their disabled slots. With NAME, shows each slot of that pool
-with its holder. A slot is in service if it is below the size and not disabled. It is draining if it is
-out of service, but still held. A pool without a slot in service is paused. One with a free slot is
-blocked if its next waiter needs more slots than are in service. Further tables show lock-delays, and
-what blocks the next waiter of each pool.
+A slot is in service if it is below the size and not disabled. It is draining if it is out of service,
+but still held. A pool without a slot in service is paused. One with a free slot is blocked if its next
+waiter needs more slots than are in service. Further tables show lock-delays, and what blocks the next
+waiter of each pool.
 
 Changes need the pools permission. They take nothing from a holder, and are safe to repeat. Unless the
 pool is paused, set or disable rejects the waiters that need more slots than are in service for them, and

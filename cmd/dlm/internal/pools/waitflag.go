@@ -28,7 +28,7 @@ const forever = "forever"
 
 func (f *waitFlag) add(cmd *cobra.Command) {
 	f.flags = cmd.Flags()
-	const usage = "wait until the slots are free; with a duration, at most this long"
+	const usage = "wait until the slots are free, or at most this long"
 	f.flags.VarPF(f, "wait", "", usage).NoOptDefVal = forever
 }
 

@@ -2,66 +2,89 @@ package program
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/internal/help"
 )
 
-// helpWidth is the width of the narrowest common terminal.
-const helpWidth = 80
-
-// wrapHelpOnDemand postpones wrapHelp until help is shown, so that other runs do not pay for it.
-func wrapHelpOnDemand(root *cobra.Command) {
-	show := root.HelpFunc()
-	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		if !strings.HasPrefix(cmd.CommandPath(), "dlm completion") { // cobra's texts have their own layout
-			wrapHelp(cmd)
-		}
-		show(cmd, args)
-	})
-}
-
-// wrapHelp wraps the long help of cmd and its subcommands to helpWidth.
-func wrapHelp(cmd *cobra.Command) {
-	paragraphs := strings.Split(cmd.Long, "\n\n")
-	for i, p := range paragraphs {
-		if !strings.Contains("\n"+p, "\n ") { // an indented paragraph is a table
-			paragraphs[i] = wrapWords(strings.Fields(p))
-		}
-	}
-	cmd.Long = strings.Join(paragraphs, "\n\n")
-	for _, c := range cmd.Commands() {
-		wrapHelp(c)
+// flagGroups orders the flags of the commands that have many.
+func flagGroups() []help.FlagGroup {
+	return []help.FlagGroup{
+		{Title: "Input", Flags: []string{"data", "follow"}},
+		{Title: "Waiting", Flags: []string{"try", "wait", "conflict-exit-code", "quiet"}},
+		{Title: "Modes, semaphores and pools", Flags: []string{
+			"shared", "exclusive", "permits", "pool", "select", "weight", "separate", "disable-on-exit",
+		}},
+		{Title: "Load", Flags: []string{"workers", "sessions", "connections", "rate", "deadline", "locks", "bytes"}},
+		{Title: "Session and hold", Flags: []string{
+			"session", "token", "ttl", "hold-limit", "at-least", "lock-delay", "label", "value",
+		}},
+		{Title: "Stopping the job", Flags: []string{"kill-after", "leave-running", "spare-daemons"}},
+		{Title: "Measurement", Flags: []string{"duration", "warmup", "runs", "admin", "beside"}},
+		{Title: "Output", Flags: []string{"export", "output"}},
 	}
 }
 
-func wrapWords(words []string) string {
-	var b strings.Builder
-	column := 0
-	for _, w := range words {
-		switch n := len([]rune(w)); {
-		case column == 0:
-			column = n
-		case column+1+n > helpWidth:
-			b.WriteByte('\n')
-			column = n
-		default:
-			b.WriteByte(' ')
-			column += 1 + n
-		}
-		b.WriteString(w)
+func pageOf(cmd *cobra.Command) help.Page {
+	if cmd.Example == "" {
+		cmd.Example = completionExample(subcommandName(cmd))
 	}
-	return b.String()
+	return help.Page{Command: cmd, FlagGroups: flagGroups(), ExitCodes: exit.Of(subcommandName(cmd))}
+}
+
+// fullPageOf adds all exit codes to the page of dlm itself.
+func fullPageOf(cmd *cobra.Command) help.Page {
+	page := pageOf(cmd)
+	if !cmd.HasParent() {
+		page.ExitCodes = exit.All()
+	}
+	return page
+}
+
+// completionExample has the examples that cobra's own commands lack.
+func completionExample(subcommand string) string {
+	switch subcommand {
+	case "completion", "completion bash":
+		return "  source <(dlm completion bash)"
+	case "completion zsh":
+		return "  source <(dlm completion zsh)"
+	case "completion fish":
+		return "  dlm completion fish | source"
+	case "completion powershell":
+		return "  dlm completion powershell | Out-String | Invoke-Expression"
+	}
+	return ""
+}
+
+func printShortHelp(cmd *cobra.Command, _ []string) {
+	fmt.Fprint(cmd.OutOrStdout(), pageOf(cmd).Short())
+}
+
+// Manual returns the tree of commands for the manual pages. Each description ends with the exit codes.
+func Manual(version string) *cobra.Command {
+	var describe func(cmd *cobra.Command)
+	describe = func(cmd *cobra.Command) {
+		cmd.Long = fullPageOf(cmd).Prose()
+		for _, c := range cmd.Commands() {
+			describe(c)
+		}
+	}
+	root := Commands(version)
+	describe(root)
+	return root
 }
 
 // newHelp replaces cobra's help command, which succeeds even for an unknown name.
 func newHelp(root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND]",
-		Short: "Show help for a command",
+		Short: "Show the full help for a command",
+		Long:  "Shows the full help for a command, of which --help shows a summary.",
+		Example: `  dlm help lock
+  dlm help pools apply`,
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			var names []string
 			at, _, err := root.Find(args)
@@ -79,8 +102,8 @@ func newHelp(root *cobra.Command) *cobra.Command {
 			if err != nil || len(rest) > 0 {
 				return &exit.Error{Code: exit.Usage, Err: unknownCommand(root, args[0])}
 			}
-			cmd.InitDefaultHelpFlag()
-			return cmd.Help()
+			fmt.Fprint(cmd.OutOrStdout(), fullPageOf(cmd).Full())
+			return nil
 		},
 	}
 }
@@ -88,7 +111,7 @@ func newHelp(root *cobra.Command) *cobra.Command {
 // newVersion offers --version as a subcommand.
 func newVersion(root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Hidden: true, Args: cmdline.NoArguments,
+		Use: "version", Short: "Print the version of dlm", Hidden: true, Args: cmdline.NoArguments,
 		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprintf(cmd.OutOrStdout(), "dlm version %s\n", root.Version) },
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -81,7 +80,6 @@ func Run(version string, args []string) int {
 func (in *invocation) execute(args []string) int {
 	args = members.UnwrapChartCommand(args)
 	root := newCommands(in)
-	wrapHelpOnDemand(root)
 	root.SetArgs(args)
 	root.SetErr(stdio.Stderr)
 	in.args = args
@@ -138,20 +136,16 @@ const (
 	groupAdmin   = "operate"
 )
 
-// Commands returns the tree of commands, with wrapped help texts.
-func Commands(version string) *cobra.Command {
-	root := newCommands(&invocation{version: version})
-	wrapHelp(root)
-	return root
-}
+// Commands returns the tree of commands.
+func Commands(version string) *cobra.Command { return newCommands(&invocation{version: version}) }
 
 func newCommands(in *invocation) *cobra.Command {
 	g := &in.globals
 	root := &cobra.Command{
 		Use:   "dlm",
 		Short: "Run commands under distributed locks",
-		Long: `dlm is the command-line client of the distributed lock manager. It runs commands under locks,
-holds locks for scripts, and inspects and administers a cluster.
+		Long: `dlm runs commands under distributed locks, and administers their cluster. It connects to
+--server, DLM_SERVER, a configured cluster or 127.0.0.1:50051.
 
 Every grant carries a fencing token, a number that increases with each grant of any lock. A resource
 that rejects tokens below the highest it has seen is safe from clients that have lost their lock
@@ -167,12 +161,9 @@ files. A file looks like this:
       server: a.example:50051,b.example:50051,c.example:50051
       ca: ca.crt
       cert: alice.crt
-      key: alice.key
-
-` + exit.Help,
+      key: alice.key`,
 		Example: `  dlm lock nightly-report -- ./report.sh
-  dlm locks
-  dlm status -o json`,
+  dlm locks`,
 		Version:           in.version,
 		SilenceErrors:     true,
 		SilenceUsage:      true,
@@ -181,15 +172,17 @@ files. A file looks like this:
 		SuggestionsMinimumDistance: 2,
 	}
 	root.SetFlagErrorFunc(flagError)
+	root.SetHelpFunc(printShortHelp)
 	root.SetHelpCommand(newHelp(root))
+	root.SetCompletionCommandGroupID(groupAdmin)
 	root.AddCommand(newVersion(root), members.NewChart(g))
 	g.Add(root)
 	g.EnclosingTokens = enclosing.AcceptedTokens
 	root.AddGroup(
-		&cobra.Group{ID: groupLocks, Title: "Locks:"},
-		&cobra.Group{ID: groupFiles, Title: "Stored files:"},
-		&cobra.Group{ID: groupInspect, Title: "Inspection:"},
-		&cobra.Group{ID: groupAdmin, Title: "Administration:"},
+		&cobra.Group{ID: groupLocks, Title: "Locks"},
+		&cobra.Group{ID: groupFiles, Title: "Stored files"},
+		&cobra.Group{ID: groupInspect, Title: "Inspection"},
+		&cobra.Group{ID: groupAdmin, Title: "Administration"},
 	)
 	for _, group := range []struct {
 		id    string
@@ -215,8 +208,5 @@ files. A file looks like this:
 		}
 	}
 	complete.Flags(g, root)
-	// Wrap the descriptions of flags to the same width.
-	wrappedUsages := fmt.Sprintf("FlagUsagesWrapped %d ", helpWidth)
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "FlagUsages ", wrappedUsages))
 	return root
 }

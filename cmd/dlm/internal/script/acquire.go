@@ -39,8 +39,10 @@ func NewAcquire(g *cli.Globals) *cobra.Command {
 		Use:   "acquire NAME",
 		Short: "Acquire a lock for a script and leave it held",
 		Long: `Acquires the lock NAME and exits, leaving it held for --ttl. Extend it with 'dlm renew' and
-release it with 'dlm release'. Prefer 'dlm lock' when the work is a single command: it renews
-automatically and terminates the command if the lock is lost.
+release it with 'dlm release'.
+
+Prefer 'dlm lock' when the work is a single command: it renews automatically and terminates the command
+if the lock is lost.
 
 ` + sessionHelp + `
 
@@ -54,9 +56,7 @@ releases the lock and fails.
 With --session, dlm waits in the queue under a temporary session, so other commands can use your
 session meanwhile. 'dlm locks' lists that placeholder as a second waiter. While any lock of your session
 is revoked and not yet released, dlm acquires nothing, stops waiting, and exits with 70. If another
-lock's hold limit has expired, dlm only warns.
-
-` + exit.Help,
+lock's hold limit has expired, dlm only warns.`,
 		Example: `  e=$(dlm acquire nightly --ttl 10m --export) || exit; eval "$e"
   dlm acquire deploy --try --ttl 1m -o json
   dlm acquire second --session "$DLM_SESSION"`,

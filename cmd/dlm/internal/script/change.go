@@ -35,19 +35,19 @@ func NewChange(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "change [NAME]",
 		Short: "Upgrade or downgrade a script's lock without releasing it",
-		Long: `Changes the mode of a script's lock atomically. --shared downgrades it, and shared waiters at
+		Long: `Upgrades or downgrades a script's lock atomically, without releasing it. The hold gets a new token.
+
+--shared downgrades it, and shared waiters at
 the front of the queue join immediately. --exclusive upgrades it: the request goes to the front of the
 queue and waits for the other holders to release. Two concurrent upgrades would deadlock, so the second
 one fails and keeps its shared hold. --permits and --pool also downgrade. If a pool has too few slots in
 service, that fails, and the hold stays exclusive. A hold of a pool with named slots cannot change its mode.
 
-The hold gets a new token. --export prints shell commands that update DLM_TOKEN, as for 'dlm acquire'.
+--export prints shell commands that update DLM_TOKEN, as for 'dlm acquire'.
 Commands that use the old token exit with 70 and report the new one. After exit code 71 the hold is
 unchanged.
 
-` + sessionHelp + `
-
-` + exit.Help,
+` + sessionHelp,
 		Example: `  e=$(dlm change --shared --export) || exit; eval "$e"
   e=$(dlm change --exclusive --wait 10s --export) || exit; eval "$e"`,
 		Args:              cmdline.OptionalLockName("change"),

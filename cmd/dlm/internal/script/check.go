@@ -33,12 +33,12 @@ func NewCheck(g *cli.Globals) *cobra.Command {
 		Use:   "check [NAME TOKEN]",
 		Short: "Check whether a token currently holds a lock",
 		Long: `Exits with 0 if TOKEN currently holds the lock NAME, and with 70 otherwise. The arguments default
-to DLM_LOCK and DLM_TOKEN, which 'dlm lock' and 'dlm acquire --export' set. A check does not renew the lock.
+to DLM_LOCK and DLM_TOKEN, which 'dlm lock' and 'dlm acquire --export' set.
+
+A check does not renew the lock.
 
 The result was true at some instant during the call, and may be stale by the time you act on it. To
-reject late writes from a former holder, the resource itself must compare tokens.
-
-` + exit.Help,
+reject late writes from a former holder, the resource itself must compare tokens.`,
 		Example: `  dlm check
   dlm check nightly 3652135817330689 -q || echo "somebody else has it"`,
 		Args: func(cmd *cobra.Command, args []string) error {

@@ -49,9 +49,7 @@ session was revoked, it cannot be attached to or released, and the next holder w
 expire.
 
 Named slots stay dirty unless you pass --clean. --disable needs no pools permission. A lost hold marks
-nothing. For a hold without named slots, both flags exit with 2 and release nothing.
-
-` + exit.Help,
+nothing. For a hold without named slots, both flags exit with 2 and release nothing.`,
 		Example: `  dlm release
   dlm release nightly --session 3933610794022698 --token 3652135817330689`,
 		Args:              cmdline.OptionalLockName("release"),

@@ -30,9 +30,10 @@ func NewRenew(g *cli.Globals) *cobra.Command {
 		Use:   "renew [NAME]",
 		Short: "Renew a script's lock and print the remaining lease",
 		Long: `Restarts the session's TTL and, with --hold-limit, the lock's hold limit. If the lock was lost,
-prints the reason and exits with 70. Stop the protected work then, and release that lock. Without NAME,
-it also exits with 70 while any other lock of the session is revoked and not yet released. It still
-renews the rest.
+prints the reason and exits with 70.
+
+After exit code 70, stop the protected work and release that lock. Without NAME, dlm also exits with 70 while any other
+lock of the session is revoked and not yet released. It still renews the rest.
 
 A script that runs longer than the TTL must renew between its steps. 'dlm renew' and 'dlm check' are
 also how a script notices a revocation. The next holder waits for 'dlm release', or until the lease
@@ -41,11 +42,10 @@ that was running at the time of the revocation expires.
 ` + sessionHelp + `
 
 Inside 'dlm lock', the session is renewed automatically. There this command restarts the hold limit
-even without --hold-limit, using its original duration.
-
-` + exit.Help,
+even without --hold-limit, using its original duration.`,
 		Example: `  dlm renew
-  dlm renew nightly --session 3933610794022698 --token 3652135817330689 --hold-limit 5m
+  dlm renew nightly --session 3933610794022698 --token 3652135817330689
+  dlm renew --hold-limit 5m
   dlm renew || { echo "lost, stopping" >&2; exit 70; }`,
 		Args:              cmdline.OptionalLockName("renew"),
 		ValidArgsFunction: complete.Lock(g),
