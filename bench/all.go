@@ -76,6 +76,9 @@ func (o *options) measureAll(ctx context.Context) error {
 	if o.parts == "restart" {
 		needed = c.restartPeers()
 	}
+	if o.parts == "journal" {
+		needed = []side.Peer{redisPooled(redisService())}
+	}
 	stamp, err := c.prepare(needed)
 	if err != nil {
 		return err
@@ -84,6 +87,10 @@ func (o *options) measureAll(ctx context.Context) error {
 	for _, part := range parts {
 		if o.parts == "" && part.Saved(o.out, stamp) {
 			fmt.Printf("== %s: already measured at %s\n", part.Name, stamp.Commit)
+			continue
+		}
+		if o.parts == "" && part.NeedsRoot() && os.Geteuid() != 0 {
+			fmt.Printf("== %s: skipped, because it needs root\n", part.Name)
 			continue
 		}
 		fmt.Printf("== %s\n", part.Name)
@@ -151,6 +158,8 @@ func (c campaign) measurePart(ctx context.Context, name, file string) error {
 		return c.execute(ctx, self, rates(s.warmup, "")...)
 	case "core":
 		return c.onOneCore(ctx, rates(s.warmup, "dlm,redis", "pairs-1", "clients-64", "clients-1024"))
+	case "journal":
+		return c.journal(ctx, file)
 	case "three": // its responses take longer
 		return c.execute(ctx, self, rates(2*s.warmup, groups, "pairs-1", "pairs-64", "pairs-1024")...)
 	case "tls":

@@ -49,6 +49,9 @@ func Describe(dir string) (Machine, error) {
 		return m, fmt.Errorf("%s: %w", dir, err)
 	}
 	m.FileSystem = fileSystems[int64(fs.Type)]
+	if m.FileSystem == "ext4" {
+		m.FileSystem += journalOf(dir)
+	}
 	if m.FileSystem == "" {
 		m.FileSystem = fmt.Sprintf("type %#x", fs.Type)
 	}

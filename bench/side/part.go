@@ -23,6 +23,7 @@ var Parts = []Part{
 	{"libraries", "libraries.json", func(r *Report) any { return &r.Libraries }},
 	{"one", ResultsFile, func(r *Report) any { return &r.One }},
 	{"core", "core.json", func(r *Report) any { return &r.OneCore }},
+	{"journal", "journal.json", func(r *Report) any { return &r.Journal }},
 	{"three", "three.json", func(r *Report) any { return &r.Three }},
 	{"tls", "tls.json", func(r *Report) any { return &r.ThreeTLS }},
 	{"latency", "latency.json", func(r *Report) any { return &r.Latencies }},
@@ -68,7 +69,10 @@ func (s Stamp) sameRun(other Stamp) bool {
 
 // standsAlone reports whether the part may be of another run than the rest. No other table uses its
 // results, and its own then says how it was measured.
-func (p Part) standsAlone() bool { return p.Name == "sizing" || p.Name == "restart" }
+func (p Part) standsAlone() bool { return p.Name == "sizing" || p.Name == "restart" || p.NeedsRoot() }
+
+// NeedsRoot reports whether a user namespace is not enough for the part. A report may lack such a part.
+func (p Part) NeedsRoot() bool { return p.Name == "journal" }
 
 // stamp has no commit if the part's file is missing or has no stamp.
 func (p Part) stamp(dir string) (Stamp, error) {
@@ -143,6 +147,9 @@ func LoadReport(dir string) (*Report, error) {
 	}
 	var missing []string
 	for i, p := range Parts {
+		if p.NeedsRoot() && r.Stamps[i].Commit == "" {
+			continue
+		}
 		exempt := p.standsAlone() && r.Stamps[i].Commit != ""
 		if !exempt && !r.Stamps[i].sameRun(newest) {
 			missing = append(missing, p.Name)

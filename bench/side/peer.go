@@ -86,6 +86,7 @@ func Workloads(locks int) []Workload {
 		{Name: "clients-1024", What: "Uncontended pairs, 1,024 clients with a connection each", Use: Use{Workers: 1024, Each: true}},
 		{Name: "half", What: "Uncontended pairs at half of the peak rate, up to 1,024 at once", Use: Use{Workers: 1024}, Half: "pairs-1024"},
 		{Name: "handoff-8", What: "One lock, 8 workers", Use: Use{Workers: 8, Apart: true}},
+		{Name: "handoff-clients-8", What: "One lock, 8 clients with a connection each", Use: Use{Workers: 8, Apart: true, Each: true}},
 		{Name: "handoff-8-background", What: "One lock, 8 workers" + NotAwaited, Use: Use{Workers: 8, Apart: true, Background: true}},
 		{Name: "permits-64", What: "One lock with 8 permits, 64 workers", Use: Use{Workers: 64, Apart: true, Permits: 8}},
 		{Name: "several-64", What: "4 of 256 locks at once, 64 workers", Use: Use{Workers: 64, Apart: true, Several: 4}},

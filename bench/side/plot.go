@@ -17,7 +17,7 @@ type panel struct {
 
 var panels = []panel{
 	{"1 worker", "pairs/s", "pairs-1", rate, false},
-	{"8 workers contend for one lock", "owner changes/s", "handoff-8", changes, false},
+	{"8 workers of one client contend for a lock", "owner changes/s", "handoff-8", changes, false},
 	{"64 workers share a client", "pairs/s", "pairs-64", rate, false},
 	{"1,024 workers share a client", "pairs/s", "pairs-1024", rate, false},
 	{"64 clients with a connection each", "pairs/s", "clients-64", rate, false},

@@ -13,6 +13,7 @@ type Report struct {
 	Stamps                []Stamp // in the order of Parts
 	One, Three, Libraries Results
 	OneCore, ThreeTLS     Results
+	Journal               Results // may be empty
 	Latencies             Latencies
 	Failovers             Failovers
 	Restarts              Restarts
@@ -26,6 +27,7 @@ func (r *Report) sections() []section {
 		{"headline", r.headline() + headlineLegend},
 		{"background", r.One.usable().subset(Background()).rates()},
 		{"core", r.OneCore.Summary()},
+		{"journal", r.journal()},
 		{"three", r.Three.Summary()},
 		{"tls", r.ThreeTLS.Summary()},
 		{"latency", r.Latencies.Table()},
@@ -39,10 +41,9 @@ func (r *Report) sections() []section {
 }
 
 const headlineLegend = `
-A pair is one lock and its release. Every service syncs each write to disk; Redis is faster if it does not. Clients and
-one server, unless a row says three, share a small machine. The figures are medians. The ratio compares dlm with the best
-other figure in its row, and above 1 dlm is faster. "No clear winner" means that the measurement was repeated,
-and neither was ahead every time. [Benchmarks](docs/benchmarks.md) has the ranges and the method.
+A pair is one lock and its release. The figures are medians from one small machine, and every service syncs each write to
+disk. A ratio above 1 means that dlm is faster than the best other figure in its row. [Benchmarks](docs/benchmarks.md) has
+the ranges, the method, and the other libraries.
 `
 
 // headline is the README's table. Its rows are fixed, whoever wins them. The figures of a row come
@@ -50,20 +51,11 @@ and neither was ahead every time. [Benchmarks](docs/benchmarks.md) has the range
 func (r *Report) headline() string {
 	table := header(1, "", "dlm", "etcd", "best of the others", "dlm vs. the best")
 	table += r.One.headlineRow("one caller", "pairs-1")
-	table += r.One.headlineRow("64 callers that share a client", "pairs-64")
 	table += r.One.headlineRow("64 clients with a connection each", "clients-64")
-	table += r.One.headlineRow("8 clients that want one lock", "handoff-8")
-	table += r.Libraries.headlineRow("one Python thread", "threads")
-	if slices.Contains(r.Java.Rows, oneThread.RowAbout) {
-		table += r.Java.headlineRow("one Java thread", oneThread.Name)
-	}
+	table += r.One.headlineRow("8 clients with a connection each, one lock", "handoff-clients-8")
 	table += r.Three.headlineRow("three servers, 64 callers that share a client", "pairs-64")
-	rtts := r.Failovers.rtts()
-	if len(rtts) == 0 {
-		return table
-	}
-	for _, failure := range []string{"killed", "frozen"} {
-		table += r.Failovers.headlineRow(failure, rtts[0])
+	if rtts := r.Failovers.rtts(); len(rtts) > 0 {
+		table += r.Failovers.headlineRow("killed", rtts[0])
 	}
 	return table
 }
@@ -78,7 +70,11 @@ func (f Failovers) headlineRow(failure string, rtt time.Duration) string {
 }
 
 // headlineRow compares with clients that an application can use, of services that sync every write.
+// It is empty if the workload was not measured.
 func (r *Results) headlineRow(what, workload string) string {
+	if len(r.subset([]string{workload}).Cells) == 0 {
+		return ""
+	}
 	unit, of := throughput(workload)
 	etcd := strings.Replace(r.ours(), "dlm", "etcd", 1)
 	usable := r.usable().without("redis-memory")
@@ -130,7 +126,7 @@ func (r *Report) machine() string {
 		"one": s.Rounds, "three": r.Three.Settings.Rounds, "libraries": r.Libraries.Settings.Rounds,
 		"core": r.OneCore.Settings.Rounds, "tls": r.ThreeTLS.Settings.Rounds,
 		"latency": 1, "failover": r.Failovers.rounds(), "overload": r.Overload.rounds(), "sizing": r.Sizing.rounds(),
-		"restart": r.Restarts.rounds(),
+		"restart": r.Restarts.rounds(), "journal": r.Journal.Settings.Rounds,
 	}
 	var others, stolen float64
 	for i, p := range Parts {

@@ -45,6 +45,9 @@ func TestReportNeedsAllPartsOfOneRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, p := range Parts {
+		if p.NeedsRoot() {
+			continue
+		}
 		if err := Write(dir); err == nil || i > 0 && !strings.Contains(err.Error(), p.Name) {
 			t.Errorf("without %s: %v", p.Name, err)
 		}
@@ -123,7 +126,7 @@ func TestHeadlineIsShortAndComparesUsableClients(t *testing.T) {
 	}
 	table := r.headline()
 	const headerLines = 2
-	if strings.Count(table, "\n") > headerLines+8 || !strings.Contains(table, "| 500 | 1,000 | 800 (redis) |") {
+	if strings.Count(table, "\n") > headerLines+5 || !strings.Contains(table, "| 500 | 1,000 | 800 (redis) |") {
 		t.Error(table)
 	}
 }

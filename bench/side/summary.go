@@ -49,7 +49,7 @@ func bothCPU(r loadgen.Run) float64 { return r.ClientCPU + r.ServerCPU }
 // throughput is the figure by which a workload is judged.
 func throughput(workload string) (unit string, of metric) {
 	switch workload {
-	case "handoff-8", "handoff-8-background":
+	case "handoff-8", "handoff-clients-8", "handoff-8-background":
 		return "owner changes/s", changes
 	case "held":
 		return "locks/s", rate

@@ -13,7 +13,9 @@ from delay import DelayProxy
 
 root, work = sys.argv[1:]
 RTT, INTERVAL, USES, UNCOUNTED_USES = 0.03, 20, 7, 2
+JOB = ["lock", "x", "--", "true"]
 COMMAND_RUNS = 300
+SHELLS, JOBS_PER_SHELL, SHELL_ROUNDS = 4, 25, 9
 QUIET = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
 DLM, SERVER = f"{root}/bin/dlm", f"{root}/bin/server"
 CA, CERT, KEY = (f"{work}/{name}" for name in ("ca.crt", "server.crt", "server.key"))
@@ -105,6 +107,16 @@ def time_command(command: list[str]) -> tuple[float, float]:
     return 1000 * (time.monotonic() - began), 1000 * (children_cpu() - cpu)
 
 
+def jobs_per_second(command: list[str]) -> float:
+    """Runs the command in a loop in several shells at once."""
+    loop = f'for _ in $(seq {JOBS_PER_SHELL}); do "$@" || exit; done'
+    began = time.monotonic()
+    shells = [start(["sh", "-c", loop, "sh", *command], stdin=subprocess.DEVNULL) for _ in range(SHELLS)]
+    if any(shell.wait() for shell in shells):
+        sys.exit(f"{command[0]} has failed")
+    return SHELLS * JOBS_PER_SHELL / (time.monotonic() - began)
+
+
 def measure_commands() -> None:
     url = "http://127.0.0.1:{port}"
     urls = ["--listen-client-urls", url, "--advertise-client-urls", url]
@@ -117,14 +129,19 @@ def measure_commands() -> None:
     runs: dict[str, list[tuple[float, float]]] = {name: [] for name in programs}
     for _ in range(COMMAND_RUNS):
         for name, program in programs.items():
-            runs[name].append(time_command([*program, "lock", "x", "--", "true"]))
+            runs[name].append(time_command([*program, *JOB]))
+    rates: dict[str, list[float]] = {name: [] for name in programs}
+    for _ in range(SHELL_ROUNDS):
+        for name, program in programs.items():
+            rates[name].append(jobs_per_second([*program, *JOB]))
 
-    print("| command | ms | quartiles | CPU ms |\n|---|--:|--:|--:|")
+    print("| command | ms | quartiles | CPU ms | jobs/s of four shells |\n|---|--:|--:|--:|--:|")
     for name, own in runs.items():
         elapsed, cpu = zip(*own, strict=True)
         low, median, high = statistics.quantiles(elapsed)
         spread = f"{low:.1f} to {high:.1f}"
-        print(f"| `{name} lock x -- true` | {median:.1f} | {spread} | {statistics.median(cpu):.1f} |")
+        jobs = f"{statistics.median(rates[name]):.0f} ({min(rates[name]):.0f} to {max(rates[name]):.0f})"
+        print(f"| `{name} lock x -- true` | {median:.1f} | {spread} | {statistics.median(cpu):.1f} | {jobs} |")
 
 
 for measure in measure_commands, measure_acquires:
