@@ -2,6 +2,8 @@ module dlm
 
 go 1.26.0
 
+toolchain go1.26.8
+
 // An npm package may contain Go code.
 ignore ./sdk/typescript/node_modules
 

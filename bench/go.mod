@@ -2,6 +2,8 @@ module dlm/bench
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	dlm v0.0.0
 	github.com/go-zookeeper/zk v1.0.4

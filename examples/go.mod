@@ -2,6 +2,8 @@ module dlm/examples
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	dlm v0.0.0
 	google.golang.org/grpc v1.86.0

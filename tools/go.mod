@@ -2,6 +2,8 @@ module dlm/tools
 
 go 1.26.0
 
+toolchain go1.26.8
+
 tool (
 	github.com/bufbuild/buf/cmd/buf
 	github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto

@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # go.mod would select 1.26.0, without the later fixes
+          go-version: 1.26.x
           cache-dependency-path: "**/go.sum"
       - name: Allow user namespaces, which Chromium's sandbox needs
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0

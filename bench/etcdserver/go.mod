@@ -3,6 +3,8 @@ module dlm/bench/etcdserver
 
 go 1.26.0
 
+toolchain go1.26.8
+
 tool go.etcd.io/etcd/server/v3
 
 require go.etcd.io/etcd/server/v3 v3.6.16 // indirect

@@ -60,3 +60,18 @@ func TestOneVersion(t *testing.T) {
 		}
 	}
 }
+
+// An older Go fetches the toolchain that the module names, and otherwise the first release of the
+// series, which has none of its security fixes.
+func TestModulesNameOnePatchedToolchain(t *testing.T) {
+	line := regexp.MustCompile(`(?m)^toolchain go1\.\d+\.[1-9]\d*$`)
+	want := line.FindString(read(t, "../../go.mod"))
+	if want == "" {
+		t.Fatal("go.mod names no patch release as its toolchain")
+	}
+	for _, file := range strings.Fields(sh(t, "../..", nil, `scripts/sources . | tr '\0' '\n' | grep '/go.mod$' | grep -v testdata`)) {
+		if got := line.FindString(read(t, "../..", file)); got != want {
+			t.Errorf("%s has %q, but go.mod has %q", file, got, want)
+		}
+	}
+}

@@ -2,6 +2,8 @@ module dlm/test/openapi
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	dlm v0.0.0
 	github.com/getkin/kin-openapi v0.154.0

@@ -2,6 +2,8 @@ module dlm/test/sqlfencing
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	dlm v0.0.0
 	dlm/examples v0.0.0
