@@ -1,4 +1,4 @@
-# The checks that need only Go, and neither root nor the history. .ci/run has the others.
+# The quick checks, which need neither root nor the history. .ci/run has the others.
 name: test
 
 on:
@@ -29,6 +29,31 @@ jobs:
         env:
           GOFLAGS: -count=1 # the restored cache also holds test results
           TEST_TIMEOUT: 20m # a test that hangs shows its goroutines before the job ends
+
+  libraries:
+    runs-on: ubuntu-24.04 # it also has the newer JDK that the tests of virtual threads need
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          cache-dependency-path: "**/go.sum"
+      # These are the oldest versions that the libraries support.
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.10"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+          cache: maven
+      - run: make --keep-going sdktest javatest SHORT=1
 
   # A job of its own, so that a new advisory does not hide the results of the tests.
   vulnerabilities:

@@ -126,6 +126,12 @@ func TestPublishedCopy(t *testing.T) {
 			sh(t, app, nil, `"$0" --version | tee /dev/stderr | grep -E " $1( |$)"`, program, version(t))
 		}
 	})
+	t.Run("READMEs", func(t *testing.T) {
+		installsFromRegistries(t, read(t, clone, "sdk/python/README.md"), read(t, clone, "sdk/typescript/README.md"))
+		if strings.Contains(read(t, clone, "README.md"), "is published yet") {
+			t.Error("README.md still says that nothing is published")
+		}
+	})
 	t.Run("checks", func(t *testing.T) {
 		sh(t, clone, nil, `. scripts/goenv
 			make protocheck

@@ -91,8 +91,22 @@ func (a artifacts) checkLinks(t *testing.T) {
 		t.Skip("the project has no address")
 	}
 	base := "https://" + module + "/blob/v" + a.version
-	linksResolve(t, read(t, a.unpacked, a.wheel(), "dlm_client-"+a.version+".dist-info/METADATA"), base)
-	linksResolve(t, read(t, a.unpacked, a.npmTarball(), "package/README.md"), base)
+	python := read(t, a.unpacked, a.wheel(), "dlm_client-"+a.version+".dist-info/METADATA")
+	typescript := read(t, a.unpacked, a.npmTarball(), "package/README.md")
+	linksResolve(t, python, base)
+	linksResolve(t, typescript, base)
+	installsFromRegistries(t, python, typescript)
+}
+
+// installsFromRegistries checks the first install command of each README.
+func installsFromRegistries(t *testing.T, python, typescript string) {
+	t.Helper()
+	command := regexp.MustCompile("\\b(pip|p?npm) (install|add)[^`\\n]*")
+	for want, readme := range map[string]string{"pip install dlm-client": python, "npm install dlm-client": typescript} {
+		if got := command.FindString(readme); got != want {
+			t.Errorf("the first install command is %q, want %q", got, want)
+		}
+	}
 }
 
 // linksResolve checks that all links are absolute, and that those below base name files of this tree.
