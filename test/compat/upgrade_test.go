@@ -114,10 +114,11 @@ func startJob(t *testing.T, programs, servers, text string) *job {
 	return startJobOn(t, "journal", programs, servers, text)
 }
 
-func startJobOn(t *testing.T, lock, programs, servers, text string) *job {
+func startJobOn(t *testing.T, lock, programs, servers, text string, flags ...string) *job {
 	t.Helper()
 	dlm := filepath.Join(programs, "dlm")
-	j := &job{cmd: exec.CommandContext(t.Context(), dlm, "lock", lock, "--ttl", "1m", "--connect-timeout", "1m", "--", "sh", "-c", text)}
+	args := append([]string{"lock", lock, "--ttl", "1m", "--connect-timeout", "1m"}, flags...)
+	j := &job{cmd: exec.CommandContext(t.Context(), dlm, append(args, "--", "sh", "-c", text)...)}
 	j.cmd.Env = append(os.Environ(), "DLM="+dlm, "DLM_SERVER="+servers)
 	j.cmd.Stderr = &j.stderr
 	in, err := j.cmd.StdinPipe()
