@@ -416,7 +416,7 @@ docs: ## develop: generate the references in docs/ from the help texts
 	$(GO) test ./cmd/dlm/processtest ./cmd/server -count 1 -run "^TestDocs$$" -args -update
 
 .PHONY: pictures
-pictures: ## generate: regenerate the timelines and the screenshot in docs/img (needs Chromium and patch)
+pictures: ## generate: regenerate the timelines and the screenshots in docs/img (needs Chromium and patch)
 	SCREENSHOTS='$(CURDIR)/docs/img' $(GO) test ./sim/timeline -count 1 -v -run '^TestPicture'
 	SCREENSHOTS='$(CURDIR)/docs/img' $(GO) test ./test/page -count 1 -run '^TestPicture' -args -page -picture
 
