@@ -10,7 +10,7 @@ import (
 )
 
 func TestCompatibleWith(t *testing.T) {
-	for release, want := range map[string]uint64{"": 0, "0.7": 7, "v0.7.0": 7, "0.7.0+9d14d342": 7, "0.8": 8, "0.9": 8, "0.10": 9, "0.99": 0, "1.0": 0} {
+	for release, want := range map[string]uint64{"": 0, "0.7": 7, "v0.7.0": 7, "0.7.0+9d14d342": 7, "0.8": 8, "0.9": 8, "0.10": 9, "0.11": 10, "0.99": 0, "1.0": 0} {
 		if got, err := (Options{CompatibleWith: release}).versionLimit(); err != nil || got.Batch != want {
 			t.Errorf("%q: got %+v, %v; want batch version %d", release, got, err, want)
 		}
