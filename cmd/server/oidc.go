@@ -17,7 +17,7 @@ type oidcFlags struct {
 }
 
 func (o *oidcFlags) add(f *pflag.FlagSet) {
-	f.StringSliceVar(&o.issuers, "oidc-issuer", nil, "accept the JWTs of these issuers, NAME=URL,...; the permissions call their clients @oidc:NAME:SUBJECT; needs an audience and TLS")
+	f.StringSliceVar(&o.issuers, "oidc-issuer", nil, "accept the JWTs of these issuers, NAME=URL,...; they must support OpenID Connect; the permissions call their clients @oidc:NAME:SUBJECT; needs an audience and TLS")
 	f.StringSliceVar(&o.audiences, "oidc-audience", nil, "the `audience` that a JWT must name; use one that no other service accepts")
 	f.StringSliceVar(&o.issuerAudiences, "oidc-issuer-audience", nil, "an issuer's own audiences; NAME=AUDIENCE,... replaces --oidc-audience for that issuer; repeat a NAME to accept several")
 	f.StringSliceVar(&o.cas, "oidc-ca", nil, "CAs for an issuer's URL, NAME=FILE,...; by default, the system's")

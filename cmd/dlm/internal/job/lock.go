@@ -62,8 +62,9 @@ lists all variables, and says when a slot is released as clean.
 
 When COMMAND exits, dlm stops the processes left in its group before it releases the lock, even those
 started with nohup. Processes that have left the group continue without the lock, and must use the
-fencing token. If a signal has cancelled COMMAND, dlm stops all its descendants except daemons (setsid).
-The guide to jobs (docs/jobs.md) says which process gets which signal, and when.
+fencing token. If a signal has cancelled COMMAND, dlm stops all its descendants except daemons (setsid),
+and renews the lease meanwhile. The guide to jobs (docs/jobs.md) says which process gets which signal,
+and when.
 
 If dlm cannot renew the lease, it stops all descendants before another client can get the lock,
 including daemons unless you pass --spare-daemons. If an operator revokes the lock, dlm sends SIGTERM
@@ -122,7 +123,7 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.`
 	cmd.Flags().Var(cmdline.Duration(&f.AtLeast), "at-least",
 		"keep the lock this long, even if COMMAND has exited")
 	cmd.Flags().Var(cmdline.PositiveDuration(&f.killAfter), "kill-after",
-		"time to stop before SIGKILL; for a cancelled job, or a revoked one as far as the lease allows")
+		"time to stop before SIGKILL; applies to a cancelled or revoked job; the lease limits it after a revocation")
 	cmd.Flags().BoolVar(&f.leaveRunning, "leave-running", false,
 		"let background processes outlive the lock")
 	cmd.Flags().BoolVar(&f.spareDaemons, "spare-daemons", false,
