@@ -92,6 +92,30 @@ class NamedSlots(unittest.TestCase):
         Operator().apply_inventory("crowded", PHONES)
         asyncio.run(play())
 
+    def test_exclusive_try_passes_own_waiters_for_disabled_slots(self) -> None:
+        async def play(world: dlm.testing.Fake | Operator, name: str, count: int) -> None:
+            world.apply_inventory(name, PHONES)
+            world.disable_slot(name, 0)
+            async with world.aio_client("me") as client:
+                kinds = client.semaphore(name, 2, weight=2), client.pool(name, weight=2)
+                waiters = [asyncio.ensure_future(kinds[i % 2].take()) for i in range(count)]
+                queued = 0
+                while queued < count:
+                    await asyncio.sleep(0.001)
+                    queued = len((await client.lookup(name)).waiters)
+                await (await client.lock(name + "/other").take()).release()  # it has heard of them by now
+                hold = await client.lock(name, wait=0).take()
+                self.assertIsNotNone(hold, f"behind {count} waiters")
+                self.assertIsNone(await client.lock(name, wait=0).take())
+                await hold.release()
+                world.enable_slot(name, 0)
+                for waiter in asyncio.as_completed(waiters):
+                    await (await waiter).release()
+
+        for world in dlm.testing.Fake(), Operator():
+            for count in 2, 2 * _pool._MOST_EXCLUSIVE_WAITERS:
+                asyncio.run(play(world, f"blocked/{count}", count))
+
     def test_close_releases_only_a_marked_hold(self) -> None:
         for world in dlm.testing.Fake(), Operator():
             world.apply_inventory("closed", PHONES)

@@ -117,8 +117,13 @@ export class SessionPlacer implements Placer {
 
   #mayAsk({ request, behind }: Hold): boolean {
     if (behind.some((earlier) => !earlier.released)) return false;
-    const most = request.shared ? MOST_SHARED_WAITERS : MOST_EXCLUSIVE_WAITERS;
-    return request.queues.every((name) => this.#asking.of(name).size < most);
+    if (request.shared) return request.queues.every((name) => this.#asking.of(name).size < MOST_SHARED_WAITERS);
+    return request.queues.every((name) => this.#impassable(name).length < MOST_EXCLUSIVE_WAITERS);
+  }
+
+  /** Leaves out the waiters for slots. In a pool, those may be disabled, and then others may pass. */
+  #impassable(name: string): Hold[] {
+    return [...this.#asking.of(name)].filter(({ request: { fields } }) => !fields.pool && !fields.permits);
   }
 
   update(claim: Claim): void {
@@ -221,13 +226,21 @@ export class SessionPlacer implements Placer {
   /** The server ends the wait of a hold that has a claim, unless it does not answer. */
   #timeOut(hold: Hold): void {
     const [time, inBacklog] = [now(), !this.#claims.has(hold)];
-    if (inBacklog && this.#backlog.awaitedLocks(hold).some((name) => this.#isTaken(name))) {
+    if (inBacklog && this.#backlog.awaitedLocks(hold).some((name) => this.#isBusy(name))) {
       hold.fail(new NotAcquiredError("timed out waiting for it", "wait_timeout"));
     } else if (time < hold.giveUp + GRACE) {
       hold.setTimer(Math.min(hold.giveUp + GRACE, time + Math.max(10, time - hold.giveUp)), () => this.#timeOut(hold));
     } else {
       hold.fail(inBacklog && this.#full ? this.#full.error : this.#stall(hold).error());
     }
+  }
+
+  /** Reports whether a wait for a lock may time out without asking the server. */
+  #isBusy(name: string): boolean {
+    const first = this.#backlog.first(name);
+    const awaitsSession = first && this.#mayAsk(first) && !this.#full;
+    if (awaitsSession) return this.#impassable(name).some((hold) => this.#claims.get(hold)!.queued);
+    return this.#isTaken(name);
   }
 
   /** Reports whether other users of a lock are what keeps its backlog from the server. */

@@ -119,6 +119,27 @@ test("the fake agrees with the server", async () => {
   }
 });
 
+for (const count of [2, 16]) {
+  test(`an exclusive try passes ${count} of its client's waiters for disabled slots`, async () => {
+    for (const world of [new Fake(), operator]) {
+      const [client, name] = [world.client(), `blocked/${count}`];
+      await world.applyInventory(name, { p: {}, q: {} });
+      await world.disableSlot(name, 0);
+      const kinds = [{ permits: 2, weight: 2 }, { pool: true, weight: 2 }];
+      const waiters = Array.from({ length: count }, (_, i) => client.request(name, kinds[i % 2], () => {}));
+      await eventually(async () => (await client.lookup(name)).waiters.length === count);
+      await client.request(`${name}/other`, () => {}); // it has heard of them by now
+      const lock = await client.acquire(name, { ifAvailable: true });
+      const second = await client.acquire(name, { ifAvailable: true });
+      await lock?.release();
+      await world.enableSlot(name, 0);
+      await Promise.all(waiters);
+      await client.close();
+      assert.deepEqual([Boolean(lock), Boolean(second)], [true, false]);
+    }
+  });
+}
+
 test("an old cluster never gets the field, and an upgrade is noticed", async (t) => {
   let [old, sent] = [true, ""];
   await operator.setPool("new", 1);

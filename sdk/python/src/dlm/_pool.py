@@ -126,8 +126,13 @@ class SessionPlacer:
     def _may_ask(self, hold: Hold) -> bool:
         if hold.behind and hold.is_behind():
             return False
-        most = _MOST_SHARED_WAITERS if hold.request.shared else _MOST_EXCLUSIVE_WAITERS
-        return all(len(self._asking.of(name)) < most for name in hold.request.queues)
+        if hold.request.shared:
+            return all(len(self._asking.of(name)) < _MOST_SHARED_WAITERS for name in hold.request.queues)
+        return all(len(self._impassable(name)) < _MOST_EXCLUSIVE_WAITERS for name in hold.request.queues)
+
+    def _impassable(self, name: str) -> list[Hold]:
+        """Leaves out the waiters for slots. In a pool, those may be disabled, and then others may pass."""
+        return [hold for hold in self._asking.of(name) if not hold.request.takes_slots()]
 
     def update(self, claim: Claim) -> None:
         if claim.state is State.HELD:
@@ -226,7 +231,7 @@ class SessionPlacer:
     def _time_out(self, hold: Hold) -> None:
         """The server ends the wait of a hold that has a claim, unless it does not answer."""
         now, in_backlog = _clock.now(), hold not in self._claims
-        if in_backlog and any(map(self._is_taken, self._backlog.awaited_locks(hold))):
+        if in_backlog and any(map(self._is_busy, self._backlog.awaited_locks(hold))):
             hold.fail(NotAcquired("timed out waiting for it", "wait_timeout"))
         elif now < hold.give_up + GRACE:
             again = min(hold.give_up + GRACE, now + max(0.01, now - hold.give_up))
@@ -235,6 +240,14 @@ class SessionPlacer:
             hold.fail(LimitExceeded(str(self._full), self._full.reason))
         else:
             hold.fail(self._stall(hold).error())
+
+    def _is_busy(self, name: str) -> bool:
+        """Reports whether a wait for a lock may time out without asking the server."""
+        first = self._backlog.first(name)
+        awaits_session = first and self._may_ask(first) and not self._full
+        if awaits_session:
+            return any(self._claims[hold].queued for hold in self._impassable(name))
+        return self._is_taken(name)
 
     def _is_taken(self, name: str) -> bool:
         """Reports whether other users of a lock are what keeps its backlog from the server."""
