@@ -107,7 +107,7 @@ programs reload the files without dropping connections.`,
 				return printLines(cmd.OutOrStdout(),
 					fmt.Sprintf("%s, %s  for the client %s%s", made.Cert, made.Key, args[0], until),
 					"",
-					"Next, on the client, name the files in its configuration file (see 'dlm --help'), or:",
+					"Next, on the client, name the files in its configuration file (see 'dlm help'), or:",
 					fmt.Sprintf("  export DLM_CA=%s DLM_CERT=%s DLM_KEY=%s",
 						cmdline.ShellQuote(ca), cmdline.ShellQuote(made.Cert), cmdline.ShellQuote(made.Key)))
 			}
