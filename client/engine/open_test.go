@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"time"
 
@@ -85,4 +86,38 @@ func TestLateTakeoverIsRepeated(t *testing.T) {
 	}
 	s.answer(instanceAnswer(r[0].GetAttach().GetKey(), 7, 3, 1))
 	s.expectBegun(7, sent, 10_000)
+}
+
+func TestSlowOpenStartsOverOnlyOnce(t *testing.T) {
+	const delay = scriptTTL * 8 / 10
+	s := newScript(t, Config{})
+	s.e.OpenSession(s.now, 0, SessionOptions{})
+	first := s.firstRequest(10_000).GetOpen().GetKey()
+	s.now += delay
+	s.answer(instanceAnswer(first, 7, 1, 0))
+
+	r, sent := s.requests(), s.now
+	s.now += delay
+	s.answer(instanceAnswer(r[1].GetOpen().GetKey(), 8, 1, delay))
+	s.expectBegun(8, sent, 10_000)
+}
+
+// In the other order, a quota of one session would refuse the open.
+func TestReplacementFollowsItsCloseOnANewConnection(t *testing.T) {
+	s := newScript(t, Config{})
+	s.e.OpenSession(s.now, 0, SessionOptions{})
+	first := s.firstRequest(10_000).GetOpen().GetKey()
+	s.now += scriptTTL * 6 / 10
+	s.answer(instanceAnswer(first, 7, 1, 0))
+	s.flush()
+
+	s.e.Disconnected(s.now, s.conn)
+	s.dialed()
+	s.hello("one", 10_000, 64)
+	r := s.requests()
+	closeAt := slices.IndexFunc(r, func(r *dlmv1.Request) bool { return r.GetClose() != nil })
+	openAt := slices.IndexFunc(r, func(r *dlmv1.Request) bool { return r.GetOpen() != nil })
+	if closeAt < 0 || openAt < closeAt {
+		t.Errorf("got %v, want the close and then the open", r)
+	}
 }

@@ -76,6 +76,7 @@ final class Session {
   private long highestSuccess;
   private int links;
   private boolean mustExpire;
+  private boolean metOverload;
   private @Nullable Handshake handshake;
   private Window.@Nullable Operation keepAlive;
 
@@ -197,6 +198,7 @@ final class Session {
       return;
     }
     if (Reasons.isRefusal(answer) && answer.getReason() != Reason.REASON_DENIED) {
+      metOverload |= answer.getReason() == Reason.REASON_OVERLOADED;
       sent.onRefused(answer.getReason(), answer.getLimit(), answer.getDetail());
     } else if (isOpening()) {
       onOpenAnswer(sent, answer);
@@ -238,9 +240,11 @@ final class Session {
    * Returns whether half of the first lease has passed. It counts from the first send of the Open,
    * so an outage uses it up, and a lock that was granted now could be lost before the first
    * renewal. The acquires wait for a session with a new key instead.
+   *
+   * <p>An overloaded server prefers renewals to opens, so a session that it has admitted is kept.
    */
   private boolean isTooLateToRenew() {
-    return leaseEnd - engine.now() <= engine.localDuration(ttl / 2);
+    return !metOverload && leaseEnd - engine.now() <= engine.localDuration(ttl / 2);
   }
 
   private void onAttached(Handshake sent, Answer answer) {

@@ -116,6 +116,25 @@ class EngineTest {
   }
 
   @Test
+  void sessionThatAnOverloadedServerAdmitsLateIsKept() {
+    long ttl = 10 * SECOND;
+    long admission = world.localTime() + ttl * 6 / 10;
+    world.denial =
+        (dial, request) -> {
+          if (!request.hasOpen() || world.localTime() >= admission) {
+            return Optional.empty();
+          }
+          var refusal = Answer.newBuilder().setReason(Reason.REASON_OVERLOADED);
+          return Optional.of(refusal.setKey(request.getOpen().getKey()));
+        };
+    var call = world.acquire(Acquire.newBuilder().setLock("a"), ttl, FOREVER);
+    Grant grant = world.await(call).orElseThrow();
+    world.run(ttl);
+    assertTrue(world.isHeld(grant));
+    assertTrue(world.sent.stream().noneMatch(Request::hasClose));
+  }
+
+  @Test
   void slownessCausesLittleMoreWork() {
     Grant anchor = world.hold("anchor", TTL);
     world.latency = SECOND;
