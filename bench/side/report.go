@@ -55,7 +55,7 @@ func (r *Report) headline() string {
 	table += r.One.headlineRow("8 clients with a connection each, one lock", "handoff-clients-8")
 	table += r.Three.headlineRow("three servers, 64 callers that share a client", "pairs-64")
 	if rtts := r.Failovers.rtts(); len(rtts) > 0 {
-		table += r.Failovers.headlineRow("killed", rtts[0])
+		table += r.Failovers.headlineRow("frozen", rtts[0]) // the slower failover
 	}
 	return table
 }

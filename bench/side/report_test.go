@@ -19,8 +19,8 @@ func sampleReport() *Report {
 	return &Report{
 		One: *rounds("clients-64", []float64{500}, []float64{1000}),
 		Failovers: Failovers{[]gap.Sample{
-			{Service: "dlm", Failure: "killed", RTT: 2 * time.Millisecond, Pause: 2 * time.Second},
-			{Service: "etcd", Failure: "killed", RTT: 2 * time.Millisecond, Pause: time.Second},
+			{Service: "dlm", Failure: "frozen", RTT: 2 * time.Millisecond, Pause: 2 * time.Second},
+			{Service: "etcd", Failure: "frozen", RTT: 2 * time.Millisecond, Pause: time.Second},
 		}},
 		Overload: Fleets{[]FleetRun{
 			{Service: "dlm", Result: fleet.Result{Settings: kill}},

@@ -233,6 +233,8 @@ var prelude = map[string]string{
 	"restore": `dlm append journal journal.log --data x; dlm backup dlm.backup; gzip < dlm.backup > dlm.backup.gz`,
 	"rm":      `dlm append journal journal.log --data x`,
 
+	"env": `export DLM_CLUSTERS_FILE=clusters.yaml; echo 'clusters: {prod: {server: "a.example:50051"}}' >clusters.yaml`,
+
 	"certs issue":     `dlm certs ca`,
 	"rights withdraw": `dlm rights token ci`,
 	"pools":           `dlm pools set gpus --size 4`,
@@ -299,7 +301,7 @@ var ignoredTimeout = regexp.MustCompile(`(?m)^(timeout .*) \|\| true`)
 // strict removes the fallbacks that would let an example pass however dlm fails. 124 is the exit
 // code of timeout for a command that was still running.
 func strict(script string) string {
-	script = strings.ReplaceAll(script, ` || echo "somebody else has it"`, "")
+	script = strings.ReplaceAll(script, ` || echo "cannot confirm the hold"`, "")
 	return ignoredTimeout.ReplaceAllString(script, "exits 124 ${1}")
 }
 

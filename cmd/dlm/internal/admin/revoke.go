@@ -80,8 +80,8 @@ func NewRevoke(g *cli.Globals) *cobra.Command {
 	return cmd
 }
 
-const revokeLong = `Revokes all holds of the lock NAME, or the one selected by --token. With --session, revokes a
-session with all its holds and waits.
+const revokeLong = `Revokes the hold of the lock NAME that has the --token, or a --session with all its holds and
+waits. Without either, it stops whoever holds NAME at that moment.
 
 The tokens become invalid immediately, so appends and renewals that use them fail.
 

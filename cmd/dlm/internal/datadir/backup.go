@@ -94,7 +94,8 @@ one member of a cluster may lack the latest writes, and may include some that we
 If a block is corrupt and no member has an intact copy, dlm reports the file and offset, writes no
 backup and exits with 74.`,
 		Example: `  dlm backup dlm.backup
-  dlm backup - | gzip > dlm.backup.gz
+  dlm backup - | gzip >new.gz && gunzip <new.gz | dlm restore - --check &&
+    mv new.gz dlm.backup.gz
   dlm backup . --keep 24 && dlm backup . --list
   dlm backup dlm.backup --data ./data --force`,
 		Args: cmdline.OneName("backup", "file"),

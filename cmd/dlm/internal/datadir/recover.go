@@ -83,7 +83,7 @@ DIR.former is renamed to DIR.former-N.`,
 	cmd.Flags().BoolVar(&o.Now, "now", false,
 		"grant locks immediately, which is unsafe unless all clients are stopped or their resources check fencing tokens")
 	cmd.Flags().Var(cmdline.Duration(&o.Wait), "wait",
-		"how long the recovered server waits after starting before it grants locks (default: the cluster's max-ttl)")
+		"how long the recovered server waits after starting before it grants locks (default: max-ttl, initially one day)")
 	cmd.Flags().StringVar(&o.Into, "data", "", "create the new cluster in this `directory` and leave DIR unchanged")
 	cmd.Flags().Uint64Var(&o.TokenFloor, "token-floor", 0, "grant no `token` below this one")
 	return cmd

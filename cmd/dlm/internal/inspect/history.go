@@ -81,9 +81,9 @@ func NewHistory(g *cli.Globals) *cobra.Command {
 		Use:   "history [NAME]",
 		Short: "List past holds, and why they ended",
 		Long: `Lists the ended holds of the locks whose names start with NAME (default: all),
-the most recently ended first. 'dlm locks' shows the holds that have not ended.
+the most recently ended first. Some very short holds are not recorded.
 
-Without the permission to read the whole prefix, dlm shows only the lock of exactly that name.
+'dlm locks' shows the holds that have not ended. Without the permission to read the whole prefix, dlm shows only the lock of exactly that name.
 
 The cluster records ` + HistoryRecords + `.
 When the history is full, the busiest locks lose their oldest records first. A try that failed is no

@@ -123,7 +123,7 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.`
 	cmd.Flags().Var(cmdline.Duration(&f.AtLeast), "at-least",
 		"keep the lock this long, even if COMMAND has exited")
 	cmd.Flags().Var(cmdline.PositiveDuration(&f.killAfter), "kill-after",
-		"time to stop before SIGKILL; applies to a cancelled or revoked job; the lease limits it after a revocation")
+		"time from SIGTERM to SIGKILL; applies to a cancelled or revoked job; the lease limits it after a revocation")
 	cmd.Flags().BoolVar(&f.leaveRunning, "leave-running", false,
 		"let background processes outlive the lock")
 	cmd.Flags().BoolVar(&f.spareDaemons, "spare-daemons", false,

@@ -99,8 +99,11 @@ func newHelp(root *cobra.Command) *cobra.Command {
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
 			cmd, rest, err := root.Find(args)
-			if err != nil || len(rest) > 0 {
+			if err != nil || len(rest) > 0 && cmd == root {
 				return &exit.Error{Code: exit.Usage, Err: unknownCommand(root, args[0])}
+			}
+			if len(rest) > 0 {
+				return exit.Usagef("unknown command %q for %q", rest[0], cmd.CommandPath())
 			}
 			fmt.Fprint(cmd.OutOrStdout(), fullPageOf(cmd).Full())
 			return nil

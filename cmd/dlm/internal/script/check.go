@@ -40,7 +40,7 @@ A check does not renew the lock.
 The result was true at some instant during the call, and may be stale by the time you act on it. To
 reject late writes from a former holder, the resource itself must compare tokens.`,
 		Example: `  dlm check
-  dlm check nightly 3652135817330689 -q || echo "somebody else has it"`,
+  dlm check nightly 3652135817330689 -q || echo "cannot confirm the hold"`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 || len(args) > 2 {
 				return fmt.Errorf("check: expected a lock name and a token, or no arguments; usage: dlm %s", cmd.Use)

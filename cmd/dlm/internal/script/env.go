@@ -33,9 +33,7 @@ it prints a command that fails too.
 Without CLUSTER, dlm prints the cluster of --cluster or DLM_CLUSTER. Otherwise it prints the settings in
 force if DLM_SERVER is set, or else the default cluster. If the files define clusters but no default,
 DLM_SERVER is not enough: name one.`,
-		Example: `  export DLM_CLUSTERS_FILE=clusters.yaml &&
-    echo 'clusters: {prod: {server: "a.example:50051"}}' >clusters.yaml &&
-    eval "$(dlm env prod)" && ./deploy`,
+		Example: `  eval "$(dlm env prod)"`,
 		Args: cmdline.Arguments(0, 1),
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			if len(args) > 0 {
