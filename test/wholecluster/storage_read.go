@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
+	"sync"
 
 	"dlm/client"
 )
@@ -112,15 +114,26 @@ func (w *world) checkFilesOn(m *machine) error {
 			err := c.TransferLead(ctx, st.GetMemberId(), id, "the operator")
 			return errors.Join(fmt.Errorf("%s does not lead yet", m.name), err)
 		}
-		for _, f := range w.catalog.all() {
-			data, err := c.ReadFile(ctx, f.name)
-			if err != nil {
-				return err
+		for files := range slices.Chunk(w.catalog.all(), readsAtOnce) {
+			data, errs := make([][]byte, len(files)), make([]error, len(files))
+			var reads sync.WaitGroup
+			for i, f := range files {
+				reads.Go(func() { data[i], errs[i] = c.ReadFile(ctx, f.name) })
 			}
-			if !bytes.Equal(data, f.content(0, f.acked)) {
-				w.ledger.fail("wrong contents: %s on %s differs from what was appended", f.name, m.name)
+			reads.Wait()
+			for i, f := range files {
+				if errs[i] != nil {
+					return errs[i]
+				}
+				if !bytes.Equal(data[i], f.content(0, f.acked)) {
+					w.ledger.fail("wrong contents: %s on %s differs from what was appended", f.name, m.name)
+				}
 			}
 		}
 		return nil
 	})
 }
+
+// readsAtOnce keeps the check within its time. A read takes two round trips, so at the longest RTT
+// only a hundred files could be read in turn.
+const readsAtOnce = 4
