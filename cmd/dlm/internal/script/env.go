@@ -34,7 +34,7 @@ Without CLUSTER, dlm prints the cluster of --cluster or DLM_CLUSTER. Otherwise i
 force if DLM_SERVER is set, or else the default cluster. If the files define clusters but no default,
 DLM_SERVER is not enough: name one.`,
 		Example: `  eval "$(dlm env prod)"`,
-		Args: cmdline.Arguments(0, 1),
+		Args:    cmdline.Arguments(0, 1),
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			if len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
