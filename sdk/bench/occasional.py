@@ -141,7 +141,8 @@ def measure_commands() -> None:
         low, median, high = statistics.quantiles(elapsed)
         spread = f"{low:.1f} to {high:.1f}"
         jobs = f"{statistics.median(rates[name]):.0f} ({min(rates[name]):.0f} to {max(rates[name]):.0f})"
-        print(f"| `{name} lock x -- true` | {median:.1f} | {spread} | {statistics.median(cpu):.1f} | {jobs} |")
+        cells = f"{median:.1f} | {spread} | {statistics.median(cpu):.1f} | {jobs}"
+        print(f"| `{name} lock x -- true` | {cells} |")
 
 
 for measure in measure_commands, measure_acquires:
