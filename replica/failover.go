@@ -132,6 +132,9 @@ func isVote(m *raftpb.Message) bool {
 func (n *Node) stepPeer(m *raftpb.Message) {
 	switch from := m.GetFrom(); m.GetType() {
 	case raftpb.MessageType_MsgPreVote:
+		if n.showsResignation(m) {
+			n.suspectLeader()
+		}
 		if n.rn.BasicStatus().Lead != raft.None {
 			others := slices.DeleteFunc(n.peers.early, func(e earlyPreVote) bool { return e.request.GetFrom() == from })
 			n.peers.early = append(others, earlyPreVote{m, n.now})
@@ -150,6 +153,14 @@ func (n *Node) stepPeer(m *raftpb.Message) {
 		n.processReady() // Raft drops it if a committed membership change has not been applied
 	}
 	_ = n.rn.Step(m) // an error says that the message was dropped
+}
+
+// showsResignation reports whether a request for pre-votes comes from the leader that this member
+// follows, which has therefore stepped down or restarted. A request from before its election names
+// no later term than the one that it leads.
+func (n *Node) showsResignation(preVote *raftpb.Message) bool {
+	st := n.rn.BasicStatus()
+	return preVote.GetFrom() == st.Lead && preVote.GetTerm() > st.GetTerm()
 }
 
 // countPreVotes passes the granted pre-votes to Raft once no rival is awaited, and reports whether it did.

@@ -372,6 +372,28 @@ func TestFormerLeaderDoesNotKeepItsFollowers(t *testing.T) {
 	}
 }
 
+// A leader that asks for pre-votes has stepped down, so its followers need not wait for a timeout.
+func TestPreVoteOfTheLeaderEndsItsLeadership(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	leader := g.leader()
+	g.advance(time.Second)
+	low, high := g.followers(leader)
+	follower, term := g.member(low), g.member(leader).node.Term()
+	ask := func(from, term uint64) {
+		follower.deliverRaft(&raftpb.Message{Type: raftpb.MessageType_MsgPreVote.Enum(), From: &from, To: &low, Term: &term})
+	}
+
+	ask(leader, term) // a late copy from before its election
+	ask(high, term+1)
+	if got := follower.node.Leader(); got != leader {
+		t.Fatalf("the member follows %d, want %d", got, leader)
+	}
+	ask(leader, term+1)
+	if got := follower.node.Leader(); got != 0 {
+		t.Errorf("the member still follows %d", got)
+	}
+}
+
 func TestLateAppendLeavesTheNextLeader(t *testing.T) {
 	g := newGroup(t, 3, replica.Config{})
 	leader := g.leader()
