@@ -63,9 +63,15 @@ func (s *Suite) knownMembers(id int) *raftpb.ConfState {
 
 func (s *Suite) hears(receiver, sender int) bool {
 	if receiver == sender {
-		return s.Servers[receiver].Healthy()
+		return s.Servers[receiver].Healthy() && !s.exitedSinceLastPoll(receiver)
 	}
 	return s.Delivers(sender, receiver)
+}
+
+// exitedSinceLastPoll also sees a server that is up again, because a restart can fit between two polls.
+func (s *Suite) exitedSinceLastPoll(id int) bool {
+	exited := s.Servers[id].DownSince()
+	return exited != 0 && s.Now()-exited <= pollInterval
 }
 
 // oldestUnapplied returns the next entry to apply, if the leader has proposed it in its current term.
