@@ -102,7 +102,7 @@ func TestDerivedFiguresFollowFromPrintedOnes(t *testing.T) {
 	latencies := Latencies{Clients: []PairTimes{{Times: []time.Duration{100 * ms, 100 * ms, 400 * ms}}}}
 	sizing := Fleets{[]FleetRun{{Result: fleet.Result{Costs: []fleet.Cost{{Leader: true, KiB: 46.6, Descriptors: 1}}}}}}
 	overlapping := sampleReport()
-	slow := gap.Sample{Service: "etcd", Failure: "killed", RTT: 2 * ms, Pause: 5000 * ms}
+	slow := gap.Sample{Service: "etcd", Failure: "frozen", RTT: 2 * ms, Pause: 5000 * ms}
 	overlapping.Failovers.Samples = append(overlapping.Failovers.Samples, slow)
 	for want, table := range map[string]string{
 		"| 200 (100 to 400) | 5.0 |":                      latencies.Table(),
