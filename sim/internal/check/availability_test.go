@@ -3,6 +3,8 @@ package check
 import (
 	"testing"
 	"time"
+
+	"dlm/sim/spec"
 )
 
 func TestAvailabilityCheckerRejects(t *testing.T) {
@@ -27,5 +29,18 @@ func TestAvailabilityCheckerRejects(t *testing.T) {
 		if wrong := len(w.got) != 0; wrong != c.wrong || wrong && !w.first("L5") {
 			t.Errorf("%s: complains %q", c.name, w.got)
 		}
+	}
+}
+
+func TestRestartBetweenPollsInterruptsOnlyOne(t *testing.T) {
+	s := newScene(t, spec.Config{Servers: 3})
+	s.wait(time.Second)
+	s.servers[1].exited = s.Now() - pollInterval/2
+	if s.hears(1, 1) || !s.hears(2, 2) {
+		t.Error("only the restarted server should count as unhealthy")
+	}
+	s.wait(pollInterval)
+	if !s.hears(1, 1) {
+		t.Error("the server should count as healthy at the next poll")
 	}
 }

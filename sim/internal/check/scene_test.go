@@ -227,6 +227,8 @@ type fakeServer struct {
 	files []string
 	stall time.Duration
 
+	exited time.Duration
+
 	lowOnSpace, unready, listedAsUnhealthy, readsWait bool
 }
 
@@ -246,7 +248,7 @@ func (s *fakeServer) Stalled() time.Duration       { return s.stall }
 func (s *fakeServer) ReadsWait() bool              { return s.readsWait }
 func (*fakeServer) Healthy() bool                  { return true }
 func (*fakeServer) Stopping() bool                 { return false }
-func (*fakeServer) DownSince() time.Duration       { return 0 }
+func (s *fakeServer) DownSince() time.Duration     { return s.exited }
 func (*fakeServer) FreeBytes() int64               { return 1 << 30 }
 func (*fakeServer) Snapshotting() (uint64, bool)   { return 0, false }
 
