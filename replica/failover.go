@@ -133,7 +133,7 @@ func (n *Node) stepPeer(m *raftpb.Message) {
 	switch from := m.GetFrom(); m.GetType() {
 	case raftpb.MessageType_MsgPreVote:
 		if n.showsResignation(m) {
-			n.suspectLeader()
+			n.PeerLost(n.now, from) // as after an exit, its late appends must not restore it
 		}
 		if n.rn.BasicStatus().Lead != raft.None {
 			others := slices.DeleteFunc(n.peers.early, func(e earlyPreVote) bool { return e.request.GetFrom() == from })

@@ -390,7 +390,11 @@ func TestPreVoteOfTheLeaderEndsItsLeadership(t *testing.T) {
 	}
 	ask(leader, term+1)
 	if got := follower.node.Leader(); got != 0 {
-		t.Errorf("the member still follows %d", got)
+		t.Fatalf("the member still follows %d", got)
+	}
+	follower.deliverRaft(&raftpb.Message{Type: raftpb.MessageType_MsgApp.Enum(), From: &leader, To: &low, Term: &term})
+	if got := follower.node.Leader(); got != 0 {
+		t.Errorf("after a late append, the member follows %d again", got)
 	}
 }
 

@@ -3,6 +3,7 @@
 // campaigns. Raft's own timeouts are fixed at its start, so only a leader ticks Raft.
 //
 //	the leader's process has exited (Lost) --+
+//	it has stepped down and campaigns (Lost) +
 //	it was silent for too long (Tick) -------+--> forget it --> campaign in ID order until one wins
 //
 // The detector never calls Raft. Its caller reports ticks, messages and leader changes, and acts on
@@ -113,7 +114,8 @@ func (d *Detector) LeaderChanged(now time.Duration, leader uint64) {
 }
 
 // Lost records that a member's process has exited in the given term. It returns true if that member
-// is the leader; the caller must then make Raft forget it.
+// is the leader; the caller must then make Raft forget it. A leader that has stepped down is reported
+// in the same way, and the message that shows this then proves that its process runs.
 func (d *Detector) Lost(now time.Duration, id, term uint64) (leader bool) {
 	d.peer(id).lost = true
 	if id != d.leader {
