@@ -23,7 +23,7 @@ type earlyPreVote struct {
 
 // PeerLost reports that another member's process has exited: its connection was closed, and the
 // next one refused. A member that is merely silent is not reported. If it was the leader, the
-// election begins at once.
+// election begins at once. stepPeer reports a leader that has stepped down in the same way.
 func (n *Node) PeerLost(now time.Duration, id uint64) {
 	n.observeClock(now)
 	if n.err != nil || !n.hasPeers || id == n.cfg.MemberID {

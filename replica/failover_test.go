@@ -394,7 +394,14 @@ func TestPreVoteOfTheLeaderEndsItsLeadership(t *testing.T) {
 	}
 	follower.deliverRaft(&raftpb.Message{Type: raftpb.MessageType_MsgApp.Enum(), From: &leader, To: &low, Term: &term})
 	if got := follower.node.Leader(); got != 0 {
-		t.Errorf("after a late append, the member follows %d again", got)
+		t.Fatalf("after a late append, the member follows %d again", got)
+	}
+
+	next := term + 1
+	follower.deliverRaft(&raftpb.Message{Type: raftpb.MessageType_MsgHeartbeat.Enum(), From: &leader, To: &low, Term: &next})
+	follower.deliverRaft(&raftpb.Message{Type: raftpb.MessageType_MsgApp.Enum(), From: &leader, To: &low, Term: &term})
+	if got := follower.node.Leader(); got != leader {
+		t.Errorf("after a late append, the member follows %d, and not the leader of the next term", got)
 	}
 }
 

@@ -152,8 +152,12 @@ func (n *Node) receiveRaft(from uint64, data []byte, h *dlmv1.PeerHistory) {
 		return // it would wait in memory for as long as the disk is full; the leader sends it again
 	}
 	n.stepPeer(m)
-	if n.detector.Heard(n.now, from, m.GetTerm(), kindOf(m)) && n.Leader() == from {
-		n.forgetLeader() // the message is a late one from a leader that has exited
+	if !n.detector.Heard(n.now, from, m.GetTerm(), kindOf(m)) {
+		return
+	}
+	// The message is a late one from a leader that has exited or stepped down. It may lead again by now.
+	if st := n.rn.BasicStatus(); st.Lead == from && st.GetTerm() == m.GetTerm() {
+		n.forgetLeader()
 	}
 }
 

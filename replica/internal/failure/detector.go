@@ -41,7 +41,7 @@ type Detector struct {
 	silent int           // ticks since the leader's last message
 	delay  time.Duration // see Delayed; a maximum that decays
 
-	exited   leadership    // the last one whose process was seen to exit
+	exited   leadership    // the last one whose process was seen to exit, or to step down
 	exitedAt time.Duration // when it was
 	vacancy  vacancy       // valid while leader is 0
 	abstains time.Duration // this member does not campaign until then
@@ -60,8 +60,8 @@ type peer struct {
 	path
 }
 
-// leadership is one member's time as the leader of one term. It ends with the process: a restarted
-// member can lead only in a later term.
+// leadership is one member's time as the leader of one term. It ends with the process, or when the
+// member steps down: it can then lead only in a later term.
 type leadership struct{ id, term uint64 }
 
 // New returns the detector of member self, which starts now and is ticked at the given interval.
