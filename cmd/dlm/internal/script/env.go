@@ -3,13 +3,17 @@ package script
 import (
 	"cmp"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cmdline"
+	"dlm/cmd/dlm/internal/config"
 	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/internal/redact"
 )
 
 // EnvVerb is the subcommand whose output is for a shell even without --export.
@@ -54,6 +58,9 @@ DLM_SERVER is not enough: name one.`,
 			if err != nil {
 				return exit.Usagef("%w", err)
 			}
+			if i := slices.IndexFunc(variables, revealsToken); i >= 0 {
+				return exit.Usagef("env: the value for %s is an access token, which dlm does not print", variables[i].Name)
+			}
 			code := dialects[cmp.Or(string(shell), "sh")].change(variables)
 			_, err = fmt.Println(strings.Join(code, "; "))
 			return err
@@ -61,4 +68,13 @@ DLM_SERVER is not enough: name one.`,
 	}
 	shell.add(cmd, "the kind of shell to print commands for (default: sh)")
 	return cmd
+}
+
+// revealsToken reports whether a token was given in place of a file's name or an address.
+func revealsToken(v config.Variable) bool {
+	if redact.WholeTokens(v.Value) == v.Value {
+		return false
+	}
+	_, err := os.Stat(v.Value)
+	return err != nil
 }
