@@ -71,10 +71,16 @@ func TestInjectedFaults(t *testing.T) {
 			}
 			defer s.Kill()
 			served := load(t, s, ledger)
+			struckWhileServing := struckBy(record)
+			if struckWhileServing && f.errno == "EIO" {
+				awaitEnd(s) // the fault may have struck just after the last append
+			}
 			ended := s.Ended()
+			var stopErr error
 			if !ended {
-				if err := s.Stop(); err != nil && !strings.Contains(err.Error(), errText(f.errno)) {
-					t.Errorf("a graceful stop: %v", err)
+				stopErr = s.Stop()
+				if stopErr != nil && !strings.Contains(stopErr.Error(), errText(f.errno)) {
+					t.Errorf("a graceful stop: %v", stopErr)
 				}
 			}
 			if !struckBy(record) {
@@ -90,7 +96,7 @@ func TestInjectedFaults(t *testing.T) {
 					if err := s.Stop(); err == nil {
 						t.Error("it ended with exit code 0")
 					}
-				} else if f.errno == "EIO" {
+				} else if f.errno == "EIO" && (struckWhileServing || stopErr == nil) {
 					t.Errorf("a %s failed, and the server went on:\n%s", f.call, s.Log())
 				}
 			}
@@ -101,6 +107,13 @@ func TestInjectedFaults(t *testing.T) {
 	t.Logf("%d faults struck, %d stopped the server", struck, stopped)
 	if struck == 0 || stopped == 0 {
 		t.Errorf("%d faults struck, %d stopped the server: nothing is shown", struck, stopped)
+	}
+}
+
+// awaitEnd gives a server a minute to end by itself.
+func awaitEnd(s *rig.Server) {
+	for deadline := time.Now().Add(time.Minute); !s.Ended() && time.Now().Before(deadline); {
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
