@@ -155,6 +155,30 @@ func TestNewerCopyIsStopped(t *testing.T) {
 	}
 }
 
+// Without a leader, the newer copy has the first turn in the election, and the longer log.
+func TestNewerCopyIsNotElected(t *testing.T) {
+	for elections := range 4 {
+		t.Run(fmt.Sprint(elections, " elections"), func(t *testing.T) {
+			revertWithNewerCopy(t, elections, 1).wantNewerCopyNotElected()
+		})
+	}
+}
+
+// wantNewerCopyNotElected starts member 1 while the leader is cut off. The other voter can elect nobody else.
+func (g *datedGroup) wantNewerCopyNotElected() {
+	g.t.Helper()
+	leader := g.leader()
+	voter := g.member(5 - leader)
+	g.cut[leader] = true
+	g.restart(1)
+	for range 300 {
+		g.advance(10 * time.Millisecond)
+		if voter.node.Leader() == 1 {
+			g.t.Fatal("the newer copy was elected")
+		}
+	}
+}
+
 // wantNewerCopyStopped starts member 1, which has entries that the others have lost.
 func (g *datedGroup) wantNewerCopyStopped() {
 	g.t.Helper()
@@ -209,8 +233,9 @@ func TestNewerCopyWithTheSameStampsIsStopped(t *testing.T) {
 	}
 }
 
-// Its log no longer has the entry that the voters have applied last.
-func TestNewerCopyWithALaterSnapshotIsStopped(t *testing.T) {
+// revertWithCompactedCopy is like revertWithNewerCopy, but the log of member 1 no longer has the
+// entry that the voters have applied last.
+func revertWithCompactedCopy(t *testing.T) *datedGroup {
 	g := newDatedGroupWith(t, 3, replica.Config{SnapshotBytes: 4 << 10})
 	begin := g.twinHistories()
 	for range 3 {
@@ -221,7 +246,15 @@ func TestNewerCopyWithALaterSnapshotIsStopped(t *testing.T) {
 	}
 	begin()
 	g.grant()
-	g.wantNewerCopyStopped()
+	return g
+}
+
+func TestNewerCopyWithALaterSnapshotIsStopped(t *testing.T) {
+	revertWithCompactedCopy(t).wantNewerCopyStopped()
+}
+
+func TestNewerCopyWithALaterSnapshotIsNotElected(t *testing.T) {
+	revertWithCompactedCopy(t).wantNewerCopyNotElected()
 }
 
 // A member of release 0.3 sends no history, so only its acknowledgement gives it away.
