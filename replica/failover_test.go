@@ -300,6 +300,42 @@ func TestCrossingPreVotesElectOneLeader(t *testing.T) {
 	}
 }
 
+// The rival may have a quorum of pre-votes too, so asking for votes at once could split them.
+func TestVotesWaitForTheRivalsAnswer(t *testing.T) {
+	g := newGroup(t, 5, replica.Config{})
+	leader := g.leader()
+	g.advance(time.Second)
+	ids := slices.DeleteFunc([]uint64{1, 2, 3, 4, 5}, func(id uint64) bool { return id == leader })
+	self, rival, others := ids[0], ids[1], ids[2:]
+	m, term := g.member(self), g.member(leader).node.Term()
+	m.node.PeerLost(g.now, leader)
+	m.advance(15 * time.Millisecond)
+	sent := m.raftMessages()
+	if len(sent) == 0 || sent[0].GetType() != raftpb.MessageType_MsgPreVote {
+		t.Fatalf("the member sends %v, want requests for pre-votes", sent)
+	}
+	grant := func(from uint64) {
+		m.receiveRaft(&raftpb.Message{Type: raftpb.MessageType_MsgPreVoteResp.Enum(), From: &from, To: &self, Term: new(term + 1)})
+	}
+	asksForVotes := func() bool {
+		return slices.ContainsFunc(m.raftMessages(), func(r *raftpb.Message) bool { return r.GetType() == raftpb.MessageType_MsgVote })
+	}
+
+	crossing := sent[0]
+	crossing.From, crossing.To = &rival, &self
+	m.receiveRaft(crossing)
+	for _, id := range others {
+		grant(id)
+	}
+	if asksForVotes() {
+		t.Fatal("the member asks for votes before its rival has answered")
+	}
+	grant(rival)
+	if !asksForVotes() {
+		t.Error("the member does not ask for votes after its rival has answered")
+	}
+}
+
 // A request that comes before a member has noticed the failure is answered when it does.
 func TestEarlyPreVoteIsKept(t *testing.T) {
 	g := newGroup(t, 3, replica.Config{})
@@ -358,17 +394,30 @@ func TestFormerLeaderDoesNotKeepItsFollowers(t *testing.T) {
 	g := newGroup(t, 3, replica.Config{})
 	leader := g.leader()
 	g.advance(time.Second)
+	g.wantSuccessorDespitePreVotes(leader, g.member(leader).node.Term()+1)
+}
+
+// A leader that has restarted from an older copy asks for the term that it led, which shows no resignation.
+func TestRolledBackLeaderDoesNotKeepItsFollowers(t *testing.T) {
+	g := newGroup(t, 3, replica.Config{})
+	leader := g.leader()
+	g.advance(time.Second)
+	g.wantSuccessorDespitePreVotes(leader, g.member(leader).node.Term())
+}
+
+// wantSuccessorDespitePreVotes replaces the leader by a stream of its requests for pre-votes in a term.
+func (g *group) wantSuccessorDespitePreVotes(leader, term uint64) {
+	g.t.Helper()
 	low, high := g.followers(leader)
-	term := g.member(leader).node.Term()
 	g.crash(leader)
 	for range 7 {
 		for _, id := range []uint64{low, high} {
-			g.member(id).deliverRaft(&raftpb.Message{Type: raftpb.MessageType_MsgPreVote.Enum(), From: new(leader), To: new(id), Term: new(term + 1)})
+			g.member(id).deliverRaft(&raftpb.Message{Type: raftpb.MessageType_MsgPreVote.Enum(), From: &leader, To: &id, Term: &term})
 		}
 		g.advance(100 * time.Millisecond)
 	}
 	if !g.member(low).node.Leading() && !g.member(high).node.Leading() {
-		t.Error("nobody leads")
+		g.t.Error("nobody leads")
 	}
 }
 
