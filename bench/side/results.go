@@ -1,6 +1,7 @@
 package side
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -72,11 +73,15 @@ type Cell struct {
 	Run    loadgen.Run `json:"run"`
 }
 
-// Save writes results, or anything else, as JSON.
+// Save writes results, or anything else, as JSON. Results are published, so the paths in quoted logs become
+// relative to the working directory.
 func Save(path string, v any) error {
 	b, err := json.MarshalIndent(v, "", " ")
 	if err != nil {
 		return err
+	}
+	if dir, err := os.Getwd(); err == nil && dir != "/" {
+		b = bytes.ReplaceAll(b, []byte(dir+"/"), nil)
 	}
 	return os.WriteFile(path, append(b, '\n'), 0o644)
 }

@@ -104,6 +104,9 @@ func (f Fleets) SizingTables() string {
 func brief(failure string) string {
 	line, _, _ := strings.Cut(failure, "\n")
 	clauses := strings.Split(strings.TrimSuffix(line, ":"), ": ")
+	if strings.Contains(failure, "too many open files") { // only the log of the member that exited says so
+		return clauses[0] + ": a server reached the machine's limit on open files"
+	}
 	return strings.Join(clauses[:min(2, len(clauses))], ": ")
 }
 

@@ -66,3 +66,10 @@ func TestSizingShowsFleetsThatFail(t *testing.T) {
 		t.Errorf("the costs of a fleet that lost its locks are shown:\n%s", tables)
 	}
 }
+
+func TestBriefNamesTheLimitOnOpenFiles(t *testing.T) {
+	failure := "resume: open /proc/7/stat: no such file\nmember 1 exited by itself:\n   | open snap: too many open files"
+	if got := brief(failure); got != "resume: a server reached the machine's limit on open files" {
+		t.Error(got)
+	}
+}
