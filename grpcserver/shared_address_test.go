@@ -57,7 +57,7 @@ func TestBootstrapRefusesASharedAddress(t *testing.T) {
 	}
 	defer c.Close()
 	for {
-		_, err := c.Found(ctx, "test")
+		_, err := c.Bootstrap(ctx, "test", 0)
 		if !errors.Is(err, client.ErrRefused) {
 			t.Fatalf("the bootstrap is not refused: %v", err)
 		}

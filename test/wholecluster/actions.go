@@ -111,7 +111,7 @@ func (w *world) bootstrap(s step) {
 			defer c.Leave()
 			ctx, cancel := context.WithTimeout(w.ctx, 5*time.Second)
 			defer cancel()
-			_, _ = c.Found(ctx, "a second operator")
+			_, _ = c.Bootstrap(ctx, "a second operator", 0)
 		})
 	}
 	w.await(func() error {
