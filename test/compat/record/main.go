@@ -9,7 +9,10 @@
 // It calls the service without the client library, and records each request with its response so
 // that the test can send it again. For each scenario DIR gets NAME.tar.gz and NAME.json (a
 // Recording). backup.gz has the state of stopped.json. cluster.tar.gz has the data directories of
-// three members, named 1, 2 and 3.
+// three members, named 1, 2 and 3. reused.tar.gz is of a server with the default sizes, whose last
+// segment ends in stale frames.
+//
+// A release is recorded once. Only its own code writes what its users have on their disks.
 package main
 
 import (
@@ -48,12 +51,17 @@ import (
 // segmentBytes is small, so that a directory of a few dozen requests has several segments and packs small.
 const segmentBytes = 16 << 10
 
+// defaultSizes, as the amount of log between snapshots, also leaves the size of segments to the server.
+// Only then does it reuse them.
+const defaultSizes = 0
+
 // Recording is what was asked, and what the server said last. The messages are protojson.
 type Recording struct {
 	Exchanges []Exchange        `json:"exchanges"`
 	Locks     json.RawMessage   `json:"locks"`    // ReadAnswer of ListLocks
 	Sessions  json.RawMessage   `json:"sessions"` // of ListSessions
 	Pools     json.RawMessage   `json:"pools"`    // of ListPools
+	History   json.RawMessage   `json:"history"`  // of ListHistory
 	Files     json.RawMessage   `json:"files"`    // of ListFiles
 	Status    json.RawMessage   `json:"status"`   // of GetStatus
 	SHA256    map[string]string `json:"sha256"`   // of each file's bytes
@@ -69,7 +77,7 @@ func main() {
 	var (
 		out       = flag.String("out", "", "where to write the recordings")
 		serveDir  = flag.String("serve", "", "internal: be the server of this data directory")
-		snapshots = flag.Uint64("snapshots", 64<<20, "internal: how much log between snapshots")
+		snapshots = flag.Uint64("snapshots", 64<<20, "internal: how much log between snapshots; 0 selects all default sizes")
 		join      = flag.String("join", "", "internal: join the cluster of this server")
 	)
 	flag.Parse()
@@ -96,9 +104,11 @@ func serve(dir string, snapshots uint64, join []string) error {
 		if err != nil {
 			return err
 		}
-		s, err := grpcserver.Open(grpcserver.Options{
-			Listener: l, Dir: dir, SegmentBytes: segmentBytes, SnapshotBytes: snapshots, Join: join,
-		})
+		options := grpcserver.Options{Listener: l, Dir: dir, Join: join}
+		if snapshots != defaultSizes {
+			options.SegmentBytes, options.SnapshotBytes = segmentBytes, snapshots
+		}
+		s, err := grpcserver.Open(options)
 		if err != nil {
 			return err
 		}
@@ -131,6 +141,7 @@ func record(out string) error {
 		{"stopped", 1, 64 << 20, syscall.SIGTERM},
 		{"snapshot", 1, 12 << 10, syscall.SIGKILL},
 		{"cluster", 3, 12 << 10, syscall.SIGKILL},
+		{"reused", 1, defaultSizes, syscall.SIGKILL},
 	} {
 		if err := s.record(out); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
@@ -191,6 +202,9 @@ func (s scenario) record(out string) error {
 	t := &teller{ctx: ctx, locks: dlmv1grpc.NewLocksClient(cc), sequences: map[uint64]uint64{}}
 	if err := t.run(func() {
 		t.awaitVoters(s.members)
+		if s.snapshots == defaultSizes {
+			t.fillUntilReuse(root)
+		}
 		t.story(s.snapshots < 1<<20)
 		t.awaitVoters(s.members)
 		if s.name == "stopped" {
@@ -413,6 +427,7 @@ func (t *teller) story(withSnapshot bool) {
 	t.endings(a, b)
 	t.pools(c, d)
 	t.namedPool(a, b)
+	t.comparisons(b, c)
 	// Released, refused, cancelled.
 	released := t.ask(d, acquire("released", exclusive)).GetToken()
 	t.ask(d, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: "released", Token: released}}})
@@ -443,6 +458,7 @@ func (t *teller) story(withSnapshot bool) {
 	t.Locks = raw(t.query(&dlmv1.Read{Op: &dlmv1.Read_ListLocks{ListLocks: &dlmv1.ListLocks{}}}))
 	t.Sessions = raw(t.query(sessions))
 	t.Pools = raw(t.query(&dlmv1.Read{Op: &dlmv1.Read_ListPools{ListPools: &dlmv1.ListPools{}}}))
+	t.History = raw(t.query(&dlmv1.Read{Op: &dlmv1.Read_ListHistory{ListHistory: &dlmv1.ListHistory{}}}))
 	files := t.query(&dlmv1.Read{Op: &dlmv1.Read_ListFiles{ListFiles: &dlmv1.ListFiles{}}})
 	t.Files = raw(files)
 	t.Status = raw(t.query(table))

@@ -39,11 +39,42 @@ func (t *teller) namedPool(holder, waiter uint64) {
 	use("broken", &dlmv1.Ending{Disable: true, Why: "swollen battery"})
 	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Names: []string{"drained", "enabled"}, Why: "new hub"})
 
-	// In entries of version 9, these two changes leave their slots clean.
+	// These two changes make their slots dirty, except in entries of version 9.
 	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_ENABLE, Names: []string{"enabled"}})
 	edited.Attributes = "os=android,version=13"
 	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_APPLY, Inventory: inventory})
 
 	t.ask(holder, selecting("note=a<b"))
 	t.queue(waiter, selecting("os!=android"))
+}
+
+// comparisons adds what needs log entries of version 10: selectors that compare, and attributes that
+// change under an exclusive hold. One waiter has a shortage.
+func (t *teller) comparisons(holder, waiter uint64) {
+	const pool = "tablets"
+	change := func(op *dlmv1.ChangePool) {
+		op.Pool = pool
+		t.ask(holder, &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: op}})
+	}
+	selecting := func(selector string) *dlmv1.Request {
+		r := acquire(pool, shared)
+		r.GetAcquire().Pool, r.GetAcquire().Selector = true, selector
+		return r
+	}
+	flashed := &dlmv1.ChangePool_Slot{Name: "flashed", Attributes: "version=17.4"}
+	inventory := []*dlmv1.ChangePool_Slot{
+		{Name: "oldest", Attributes: "version=9"},
+		{Name: "middle", Attributes: "version=17.5"},
+		flashed,
+	}
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_APPLY, Inventory: inventory})
+
+	token := t.ask(holder, acquire(pool, exclusive)).GetToken()
+	flashed.Attributes = "version=17.10"
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_APPLY, Inventory: inventory})
+	t.ask(holder, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: pool, Token: token}}})
+
+	t.ask(holder, selecting("version>=17.6"))
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Names: []string{"oldest"}, Why: "cracked"})
+	t.queue(waiter, selecting("version<10"))
 }
