@@ -9,6 +9,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client/engine"
+	"dlm/core"
 )
 
 // yesServer answers every request at once that it is done: what is left is what the client itself costs.
@@ -25,7 +26,7 @@ func (yesServer) close() {}
 
 func (yesServer) dial(ctx context.Context, _ engine.Dial) (stream, error) {
 	st := &yesStream{ctx: ctx, out: make(chan *dlmv1.ServerFrame, maxUnsent)}
-	st.out <- &dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: make([]byte, 16), MemberId: 1, Window: 1 << 14}}
+	st.out <- &dlmv1.ServerFrame{Hello: &dlmv1.Hello{ClusterId: make([]byte, 16), MemberId: 1, Window: 1 << 14, BatchVersion: core.NewestVersion}}
 	return st, nil
 }
 
