@@ -3,6 +3,7 @@ package yamlfile
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"dlm/internal/lazy"
@@ -11,12 +12,13 @@ import (
 // The parser knows only YAML 1.1. This file translates what other programs export as YAML 1.2 or JSON.
 
 var (
-	version12  = lazy.Regexp(`\A((?:[ ]*(?:#.*)?\n)*%YAML[ \t]+)1\.2\b`)
+	version12  = lazy.Regexp(`\A((?:[ ]*(?:#.*)?\r?\n)*%YAML[ \t]+)1\.2\b`)
 	jsonEscape = lazy.Regexp(`(?i)\\ud[89ab]..\\ud[c-f]..|\\.`)
 )
 
 // asYAML11 keeps the line numbers. Values are read as text, so the versions' types do not matter.
 func asYAML11(text string) string {
+	text = strings.TrimPrefix(text, "\ufeff")
 	if json.Valid([]byte(text)) { // so every backslash is in a string
 		return jsonEscape().ReplaceAllStringFunc(text, yamlEscape)
 	}
