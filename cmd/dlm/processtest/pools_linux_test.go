@@ -133,7 +133,7 @@ func TestPoolsInTheLog(t *testing.T) {
 	addr, _ := startServerOn(t, data)
 	wantOutput(t, addr, withPool+`dlm pools disable gpus 1 --why fan; dlm lock gpus --pool -- true
 		cp -r `+data+` copy; dlm debug wal copy --records`,
-		`set the size of pool "gpus" to 4`, `disable slot 1 of pool "gpus": "fan"`, "1 of the pool's slots")
+		`set the size of pool "gpus" to 4`, `disable slots ["1"] of pool "gpus": "fan"`, "1 of the pool's slots")
 }
 
 func TestPoolsOfATeam(t *testing.T) {

@@ -33,7 +33,7 @@ func (s *Socket) findPool(ctx context.Context, e Entry) error {
 		s.gate.foundPool.Store(true)
 	case e.Pool || ctx.Err() != nil:
 		return err
-	default: // also if the server is too old or silent, or the holder has lost its permissions
+	default: // also if the server is silent, or the holder has lost its permissions
 		s.numbersSlots.Store(!s.gate.outer.Shared)
 	}
 	return nil

@@ -256,7 +256,7 @@ func printUpdate(locks []lockview.Lock, out output.Format) error {
 }
 
 // notifyChanges signals changes under the prefix, at most every 100 ms. The channel stays silent if
-// the server is too old for watches, or the client may not read the whole prefix.
+// the client may not read the whole prefix.
 func notifyChanges(ctx context.Context, c *client.Client, prefix string) <-chan struct{} {
 	changed := make(chan struct{}, 1)
 	go func() {

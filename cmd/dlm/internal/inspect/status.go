@@ -31,7 +31,7 @@ type StatusView struct {
 	Waiters       uint64 `json:"waiters" doc:"the number of waiters on all locks"`
 	Files         uint64 `json:"files" doc:"the number of files"`
 	LastToken     uint64 `json:"last_token" doc:"the highest fencing token granted so far"`
-	Caller        string `json:"caller" doc:"the name under which you are authenticated; empty if you are not, or if the leader is too old to say"`
+	Caller        string `json:"caller" doc:"the name under which you are authenticated; empty if you are not"`
 
 	Members           []memberview.Member `json:"members" doc:"all members, including the leader"`
 	ToleratedFailures int                 `json:"tolerated_failures" doc:"how many more ready voters may stop without losing quorum"`
@@ -73,7 +73,7 @@ then prints the same output, names the lagging voters on standard error, and exi
 					Waiters: s.GetWaiters(), Files: s.GetFiles(), LastToken: s.GetLastToken(), Caller: s.GetCaller(),
 				}
 				v.Members, err = memberview.List(ctx, c)
-				if err != nil && !errors.Is(err, client.ErrUnsupported) {
+				if err != nil {
 					return err
 				}
 				v.Settings = g.Settings()

@@ -28,7 +28,7 @@ type hook struct {
 	wait time.Duration
 }
 
-// inRollbackHook reads a variable and not a flag, so that older images accept the hook's command.
+// inRollbackHook reports whether the chart runs 'dlm members keep' before a rollback.
 func inRollbackHook() bool { return os.Getenv("DLM_CHART_SKIP_WITHOUT_QUORUM") != "" }
 
 // beforeRollback goes on after a failed TLS handshake too: a rollback is how to give up turning on TLS.

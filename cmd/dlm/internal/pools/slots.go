@@ -2,8 +2,6 @@ package pools
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -14,7 +12,6 @@ import (
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/lockview"
-	"dlm/cmd/dlm/internal/stdio"
 	"dlm/internal/inventory"
 )
 
@@ -53,16 +50,15 @@ func (ch *change) addSlot(slot uint64) {
 	}
 }
 
-// slotRequests are the two ways to disable or enable slots.
+// slotRequests say how to disable or enable slots.
 type slotRequests struct {
 	all func(ctx context.Context, words []string) (rejected uint64, err error)
-	one func(ctx context.Context, slot uint64) (rejected uint64, err error)
 
 	// selects reports whether to change a match of --select. disabled is nil for a slot in service.
 	selects func(disabled *disabledView) bool
 }
 
-// changeSlots changes all slots at once, or one by one if the cluster is too old for that.
+// changeSlots changes all slots at once, so that no waiter gets one of them in between.
 func (ch *change) changeSlots(ctx context.Context, c *client.Client, send slotRequests) (uint64, error) {
 	callCtx, cancel := ch.g.WithTimeout(ctx)
 	defer cancel()
@@ -73,14 +69,8 @@ func (ch *change) changeSlots(ctx context.Context, c *client.Client, send slotRe
 		if err := ch.resolveNames(callCtx, c); err != nil {
 			return 0, err
 		}
-		return send.all(callCtx, ch.words)
 	}
-	if len(ch.slots) > 1 {
-		if rejected, err := send.all(callCtx, ch.words); !errors.Is(err, client.ErrUnsupported) {
-			return rejected, err
-		}
-	}
-	return ch.eachSlot(ctx, send.one)
+	return send.all(callCtx, ch.words)
 }
 
 // resolveNames adds the numbers of the named slots, for the report and for --wait.
@@ -105,25 +95,6 @@ func (ch *change) resolveNames(ctx context.Context, c *client.Client) error {
 		}
 	}
 	return nil
-}
-
-// eachSlot sends a change for each slot, and adds up the rejected waiters.
-func (ch *change) eachSlot(
-	ctx context.Context, send func(ctx context.Context, slot uint64) (uint64, error),
-) (rejected uint64, err error) {
-	for i, slot := range ch.slots {
-		ctx, cancel := ch.g.WithTimeout(ctx)
-		n, err := send(ctx, slot)
-		cancel()
-		if err != nil && i > 0 {
-			fmt.Fprintf(stdio.Stderr, "dlm: changed %d of %d slots; the command is safe to repeat\n", i, len(ch.slots))
-		}
-		if err != nil {
-			return rejected, err
-		}
-		rejected += n
-	}
-	return rejected, nil
 }
 
 // describeSlots lists the changed slots, by name if the pool has names. pool may be nil.

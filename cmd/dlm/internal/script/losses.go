@@ -68,7 +68,7 @@ func warnOfHoldLimits(s *client.Session) {
 }
 
 // warnOfEarlierHoldLimits names the last lock whose hold limit expired between the script's commands,
-// unless the script holds it again. It says nothing if the server is slow or too old.
+// unless the script holds it again. It says nothing if the server is slow.
 func warnOfEarlierHoldLimits(ctx context.Context, s *client.Session) {
 	ctx, cancel := cli.WithDetailTimeout(ctx)
 	defer cancel()
