@@ -223,16 +223,16 @@ $(TOOLS)/mutants:
 	@$(GO) build $(SIMFLAGS) -o $@ ./test/mutants
 
 .PHONY: releasetest compattest
-releasetest: compattest ## test: test the packages, the Go module, and compatibility with older releases
+releasetest: compattest ## test: test the packages, the Go module, and compatibility with the last release
 	$(GO) test ./test/install -count 1 -v -timeout 1h -args -release
 
-compattest: ## test: test only the compatibility with older releases: RUN=/COMMIT selects one
+compattest: ## test: test the last release's programs and Go API with today's, and open every release's data: RUN=Programs/flags
 	$(GO) -C tools test -vet=off ./apicheck
 	$(GO) test ./test/compat -vet=off -count 1 -v -timeout 1h -run '$(RUN)' -args -release
 
 .PHONY: regressions
-regressions: ## test: compare seeds and speed with the last release: PLANS=1-500 CONFORMANCE=1-100 JOBS=1-100 PROGRAMS=1-20 SPEED=15 OLD=0.4 NEW=0.5
-	@GO='$(GO)' PLANS='$(PLANS)' CONFORMANCE='$(CONFORMANCE)' JOBS='$(JOBS)' PROGRAMS='$(PROGRAMS)' SPEED='$(SPEED)' OLD='$(OLD)' NEW='$(NEW)' \
+regressions: ## test: compare seeds and speed with the last release: PLANS=1-500 CONFORMANCE=1-100 JOBS=1-100 PROGRAMS=1-20 SPEED=15
+	@GO='$(GO)' PLANS='$(PLANS)' CONFORMANCE='$(CONFORMANCE)' JOBS='$(JOBS)' PROGRAMS='$(PROGRAMS)' SPEED='$(SPEED)' \
 		scripts/regressions
 
 .PHONY: search release measure

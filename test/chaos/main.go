@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command chaos breaks a group of three real servers again and again under client processes of today and of an older release, and judges what
+// Command chaos breaks a group of three real servers again and again under client processes of today and of the last release, and judges what
 // these have seen:
 //
 //   - each lock and each file has an order of operations that explains every answer (G4, G5, G6), bytes of files included

@@ -14,23 +14,31 @@ import (
 	"dlm/test/kit/rig"
 )
 
+// program is a build, and the --compatible-with of its servers, which may be empty.
+type program struct{ dir, compatibleWith string }
+
 // rollingUpgrade follows the manual's procedure on three members of a release, while that release's
 // dlm holds a lock and another waits for it. The holder appends under its token after each step.
 // The first member is the leader at the start, so both versions lead and follow each other.
-func rollingUpgrade(t *testing.T, old, today string) {
+func rollingUpgrade(t *testing.T, from, to program) {
+	old, today := from.dir, to.dir
 	free, err := rig.FreeAddresses(6)
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir, addresses, admins := t.TempDir(), free[:3], free[3:]
-	secret := filepath.Join(dir, "secret") // one secret to the release, and two today
+	secret := filepath.Join(dir, "secret")
 	if err := os.WriteFile(secret, []byte("the-first-line-of-the-secret\r\nthe-second-line-of-the-secret\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	version := old // of the next member to start
+	version := from // of the next member to start
 	cluster := &rig.Cluster{Addresses: addresses, Command: func(member int) *exec.Cmd {
 		args := rig.MemberArgs(rig.MemberDir(dir, member), addresses, member)
-		return exec.Command(filepath.Join(version, "server"), append(args, "--admin", admins[member], "--peer-secret", secret)...)
+		args = append(args, "--admin", admins[member], "--peer-secret", secret)
+		if version.compatibleWith != "" {
+			args = append(args, "--compatible-with", version.compatibleWith)
+		}
+		return exec.Command(filepath.Join(version.dir, "server"), args...)
 	}}
 	defer func() {
 		for i, address := range addresses {
@@ -54,6 +62,9 @@ func rollingUpgrade(t *testing.T, old, today string) {
 	}
 	const healthy = "dlm members --wait 2m --voters 3"
 	must(old, healthy)
+	if from.compatibleWith != "" {
+		must(old, "dlm members | grep -e '--compatible-with is set'")
+	}
 	oldMetrics := metrics(t, admins...)
 
 	holder := startJob(t, old, all, appendEachLine)
@@ -61,7 +72,7 @@ func rollingUpgrade(t *testing.T, old, today string) {
 	waiter := startJob(t, old, all, `echo "$DLM_TOKEN"`)
 	must(old, awaitWaiter)
 
-	version = today
+	version = to
 	for _, i := range []int{1, 0, 2} {
 		if err := cluster.Stop(i); err != nil {
 			t.Fatal(err)

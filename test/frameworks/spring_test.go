@@ -36,7 +36,7 @@ func TestSpring(t *testing.T) {
 		})
 	}
 	t.Run("released", func(t *testing.T) {
-		released := buildSpring(t, releasedExample(t, "0.8"))
+		released := buildSpring(t, releasedExample(t))
 		withStarter := buildSpring(t, todaysExample(t))
 		t.Parallel()
 		d := deploy(t, application{jobs: springJobs, command: released})
@@ -53,9 +53,11 @@ func todaysExample(t *testing.T) string {
 	return project
 }
 
-// releasedExample returns a release's example, in which only the version of dlm's jars is today's.
-func releasedExample(t *testing.T, release string) string {
-	commit := readTrimmed(t, "../compat/libraries/"+release+"/commit")
+// releasedExample returns the last release's example, in which only the version of dlm's jars is today's.
+func releasedExample(t *testing.T) string {
+	last, err := exec.Command("../../scripts/lastrelease").Output()
+	check(t, err)
+	release, commit, _ := strings.Cut(strings.TrimSpace(string(last)), " ")
 	archive, err := exec.Command("git", "-C", "../..", "archive", commit+":examples/spring").Output()
 	if err != nil {
 		t.Fatalf("cannot read release %s (a shallow clone needs git fetch --unshallow): %v", release, err)

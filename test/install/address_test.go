@@ -139,6 +139,6 @@ func TestPublishedCopy(t *testing.T) {
 			go test -vet=off ./test/mutants -run TestPatchesApply`)
 	})
 	t.Run("comparison with a release that has no address", func(t *testing.T) {
-		sh(t, clone, nil, `. scripts/goenv; go test -vet=off ./test/compat -run TestGoAPI/5ce0ff2 -args -release`)
+		sh(t, clone, nil, `. scripts/goenv; go test -vet=off ./test/compat -run TestGoAPI -args -release`)
 	})
 }

@@ -1,5 +1,5 @@
-// Package seen is what a worker of the chaos test tells of what it has seen. It uses nothing, since workers are also built within older
-// releases.
+// Package seen is what a worker of the chaos test tells of what it has seen. It uses nothing, since workers are also built within the last
+// release.
 package seen
 
 // Kind says what an Event is.

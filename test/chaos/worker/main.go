@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command worker is a client process of the chaos test. Its threads lock, append, read and release, and print what they see, a line of
-// JSON each (package seen), until standard input ends. It is built within older releases too, so it uses only what these have.
+// JSON each (package seen), until standard input ends. It is built within the last release too, so it uses only what that has.
 package main
 
 import (
