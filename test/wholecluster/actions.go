@@ -61,6 +61,29 @@ var procedures = map[action]func(*world, step){
 	actStartCallers:   (*world).startCallers,
 	actDisturbCallers: (*world).disturbCallers,
 	actCheckFile:      (*world).checkFile,
+
+	actReturnLate: (*world).returnLate,
+
+	actTrustIssuer:    (*world).trustIssuer,
+	actStartTenants:   (*world).startTenants,
+	actUpsetTokens:    (*world).upsetTokens,
+	actStopServers:    (*world).stopUnderTenants,
+	actServeQueue:     (*world).serveQueue,
+	actChangePlatform: (*world).changePlatform,
+
+	actStartSchedule:   (*world).startSchedule,
+	actDisturbSchedule: (*world).disturbSchedule,
+	actFillHistory:     (*world).fillHistory,
+	actCheckHistory:    (*world).checkHistory,
+
+	actStartReaders: (*world).startFileReaders,
+	actStore:        (*world).store,
+	actDelete:       (*world).deleteFiles,
+	actCheckFiles:   (*world).checkFiles,
+
+	actCrowdDisks: (*world).crowdDisks,
+	actCycleLog:   (*world).cycleLog,
+	actEnlarge:    (*world).enlargeDisks,
 }
 
 func (w *world) grow(s step) {

@@ -54,7 +54,7 @@ func (d *disk) leaveFree(bytes int64) {
 	d.sim.SetFree(bytes)
 }
 
-// freeInodes needs d.mu. It is not left to simdisk, because that of a release has no such limit.
+// freeInodes needs d.mu.
 func (d *disk) freeInodes() uint64 {
 	if d.limit.inodes == 0 {
 		return math.MaxInt64

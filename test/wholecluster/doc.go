@@ -77,9 +77,9 @@
 //
 // # Releases
 //
-// scripts/regressions copies this package into a release, and compiles it there with a tag such as
-// release0.4. A file that needs a newer API excludes itself by that tag. TestAgainstRelease compares
-// the two programs.
+// scripts/regressions copies this package into the last release, and compiles it there with a tag
+// such as release0.11. A file that needs a newer API must exclude itself by that tag.
+// TestAgainstRelease compares the two programs.
 //
 // # Limits
 //

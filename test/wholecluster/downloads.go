@@ -1,5 +1,3 @@
-//go:build !release0.3 && !release0.4
-
 package wholecluster
 
 import (
@@ -19,9 +17,6 @@ const (
 	lostCreation variant = "from a copy with a lost file"
 	lostDeletion variant = "from a copy with a lost deletion"
 )
-
-// This is registered here, because this file is left out when an older release is tested.
-func init() { procedures[actReturnLate] = (*world).returnLate }
 
 // downloadPlanOf returns the download plan of a seed.
 func downloadPlanOf(seed int) plan { return example(drawDownloadPlan, seed) }

@@ -1,5 +1,3 @@
-//go:build !release0.3 && !release0.4 && !release0.5 && !release0.6
-
 package wholecluster
 
 import (
@@ -52,15 +50,6 @@ const (
 	onlyLeader variant = "(the leader)" // actStopServers
 	allServers variant = "(all)"
 )
-
-func init() {
-	procedures[actTrustIssuer] = (*world).trustIssuer
-	procedures[actStartTenants] = (*world).startTenants
-	procedures[actUpsetTokens] = (*world).upsetTokens
-	procedures[actStopServers] = (*world).stopUnderTenants
-	procedures[actServeQueue] = (*world).serveQueue
-	procedures[actChangePlatform] = (*world).changePlatform
-}
 
 const (
 	issuerURL = "https://issuer.test" // at first

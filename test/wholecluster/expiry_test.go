@@ -1,5 +1,3 @@
-//go:build !release0.3 && !release0.4 && !release0.5 && !release0.6
-
 package wholecluster
 
 import (

@@ -1,5 +1,3 @@
-//go:build !release0.3 && !release0.4
-
 package wholecluster
 
 import (
@@ -27,14 +25,6 @@ const (
 	runnerCutOff variant = "by cutting one of them off"
 	runnerDies   variant = "by a crash of one of them"
 )
-
-// These are registered here, because this file is left out when an older release is tested.
-func init() {
-	procedures[actStartSchedule] = (*world).startSchedule
-	procedures[actDisturbSchedule] = (*world).disturbSchedule
-	procedures[actFillHistory] = (*world).fillHistory
-	procedures[actCheckHistory] = (*world).checkHistory
-}
 
 // historyPlanOf returns the history plan of a seed.
 func historyPlanOf(seed int) plan { return example(drawHistoryPlan, seed) }

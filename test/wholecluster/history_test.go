@@ -1,5 +1,3 @@
-//go:build !release0.3 && !release0.4
-
 package wholecluster
 
 import (
@@ -10,10 +8,6 @@ import (
 	"dlm/client"
 	"dlm/test/kit/testsize"
 )
-
-func init() {
-	compared = append(compared, family{test: "TestDrawnHistory", variable: "HISTORY=1", share: 2})
-}
 
 func TestDrawnHistory(t *testing.T) {
 	testsize.Slow(t)

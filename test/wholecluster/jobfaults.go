@@ -128,7 +128,7 @@ func (w *world) checkNewJob(on *host, followers []*machine) {
 	c := w.dialOn(j.network, j.servers...)
 	defer c.Leave()
 	w.checkRoute("a new job", func(ctx context.Context) error {
-		_, err := managed(c).Lock(ctx, fmt.Sprintf("new-%08x", j.rng.Uint32()))
+		_, err := c.Lock(ctx, fmt.Sprintf("new-%08x", j.rng.Uint32()))
 		return err
 	})
 }
@@ -223,7 +223,7 @@ func (w *world) startSuccessor(a *account, deposits int) (done *atomic.Bool) {
 	c := w.dial(j.host, w.listed.Load().addresses...)
 	w.running.Go(func() {
 		defer c.Leave()
-		_ = managed(c).Lead(w.ctx, a.lock, func(ctx context.Context, l *client.Lock) error {
+		_ = c.Lead(w.ctx, a.lock, func(ctx context.Context, l *client.Lock) error {
 			r := &jobRun{job: j, account: a, token: l.Token(), began: time.Now(), finish: func() {}}
 			w.jobs.begin(r)
 			defer w.jobs.end(r)

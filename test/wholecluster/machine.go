@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"dlm/grpcserver"
+	"dlm/internal/testhook"
 )
 
 // restartDelay is RestartSec in the packaged systemd unit.
@@ -138,18 +139,18 @@ func (w *world) launch(m *machine) {
 		PeerSecret: []byte(secretFiles[m.secret]),
 
 		Network: p.sockets, Dir: dataDir, FS: m.dir.disk.mount(&m.slowDisk),
-		Clock: w.clock, Logger: slog.New(serverLog{w.trace, m.name, p}),
+		Clock: w.clock, Date: m.date, Logger: slog.New(serverLog{w.trace, m.name, p}),
 
 		SnapshotBytes: w.plan.snapshotBytes, ReserveBytes: w.plan.reserveBytes,
 		SegmentBytes: cmp.Or(w.plan.segmentBytes, 64<<10), // zeroing segments of the default size would take most of the CPU time
 
-		MaxConnections: cmp.Or(w.plan.connections, 1<<20), OpenFiles: 16, // the defaults depend on the real process's limits
+		MaxConnections: cmp.Or(w.plan.connections, 1<<20), MaxStreams: 1 << 20, OpenFiles: 16, // the defaults depend on the real process's limits
 	}
 	if len(w.plan.disks) > 0 {
 		o.OpenFiles = 2 // each may grow by several sectors when it is synced, which a small reserve must cover
 	}
-	limitInflight(w.plan.segmentBytes)
-	m.setNewerOptions(&o)
+	// A follower's batches stay as far below a segment's size as they are by default.
+	testhook.LimitInflightBytes(dataDir, uint64(w.plan.segmentBytes/10))
 	if w.configure != nil {
 		w.configure(m, &o)
 	}

@@ -21,8 +21,7 @@ type family struct {
 	byChance bool
 }
 
-// compared gives most seeds to the plans that are cheap, and in which jobs can stop. Families that do
-// not compile with every release add themselves.
+// compared gives most seeds to the plans that are cheap, and in which jobs can stop.
 var compared = []family{
 	{test: "TestDrawnTight", variable: "TIGHT=1", share: 18, byChance: true},
 	{test: "TestDrawnJobs", variable: "LEAD=1", share: 12},
@@ -36,6 +35,8 @@ var compared = []family{
 	{test: "TestDrawnFull", variable: "FULL=1", share: 1},
 	{test: "TestDrawnSlips", variable: "SLIPS=1", share: 1},
 	{test: "TestDrawnOutages", variable: "OUTAGES=1", share: 1},
+	{test: "TestDrawnHistory", variable: "HISTORY=1", share: 2},
+	{test: "TestDrawnStorage", variable: "STORAGE=1", share: 6},
 }
 
 func familyOf(seed int) family {

@@ -126,7 +126,7 @@ func (w *world) checkPromptGrant() {
 	c := w.dial(w.appHost, addresses...)
 	defer c.Leave()
 	err := w.call(sec+12*w.plan.rtt, func(ctx context.Context) error {
-		return managed(c).Do(ctx, "prompt", func(context.Context, *client.Lock) error { return nil })
+		return c.Do(ctx, "prompt", func(context.Context, *client.Lock) error { return nil })
 	})
 	if err != nil {
 		w.ledger.fail("no prompt grant beside a starved member: %v", err)

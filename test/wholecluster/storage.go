@@ -1,5 +1,3 @@
-//go:build !release0.3 && !release0.4
-
 package wholecluster
 
 import (
@@ -21,14 +19,6 @@ const (
 	allFiles  variant = "without exception" // actDelete
 	halfFiles variant = "except the newer half"
 )
-
-// These are registered here, because this file is left out when an older release is tested.
-func init() {
-	procedures[actStartReaders] = (*world).startFileReaders
-	procedures[actStore] = (*world).store
-	procedures[actDelete] = (*world).deleteFiles
-	procedures[actCheckFiles] = (*world).checkFiles
-}
 
 const (
 	kib = 1 << 10

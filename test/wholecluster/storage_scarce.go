@@ -1,5 +1,3 @@
-//go:build !release0.3 && !release0.4
-
 package wholecluster
 
 import (
@@ -18,12 +16,6 @@ const (
 	actCycleLog   action = "take locks until the log has reused its space"
 	actEnlarge    action = "enlarge every disk"
 )
-
-func init() {
-	procedures[actCrowdDisks] = (*world).crowdDisks
-	procedures[actCycleLog] = (*world).cycleLog
-	procedures[actEnlarge] = (*world).enlargeDisks
-}
 
 // drawScarcity draws the end of a storage plan, after all files are deleted.
 func drawScarcity(t *rapid.T) []step {

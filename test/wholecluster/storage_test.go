@@ -1,5 +1,3 @@
-//go:build !release0.3 && !release0.4
-
 package wholecluster
 
 import (
@@ -11,10 +9,6 @@ import (
 	"dlm/client"
 	"dlm/test/kit/testsize"
 )
-
-func init() {
-	compared = append(compared, family{test: "TestDrawnStorage", variable: "STORAGE=1", share: 6})
-}
 
 func TestDrawnStorage(t *testing.T) {
 	testsize.Slow(t)

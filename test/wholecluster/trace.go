@@ -49,7 +49,7 @@ func (l serverLog) Handle(_ context.Context, r slog.Record) error {
 		case "cluster":
 			id.cluster = a.Value.String()
 		case "member":
-			id.member = strings.TrimLeft(a.Value.String(), "0") // as older releases log it
+			id.member = strings.TrimLeft(a.Value.String(), "0")
 		case "this_one": // of "leader changed"
 			l.process.leads.Store(a.Value.Bool())
 		}
