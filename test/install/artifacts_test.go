@@ -95,7 +95,7 @@ func (a artifacts) bundles() (all []bundle) {
 
 // files returns all that must be there, except SHA256SUMS.
 func (a artifacts) files() []string {
-	all := []string{a.chart(), a.wheel(), a.npmTarball(), "dlm_" + a.version + "-" + a.release + "_all.deb"}
+	all := []string{a.chart(), a.wheel(), a.npmTarball()}
 	for _, b := range a.bundles() {
 		all = append(all, b.file)
 	}

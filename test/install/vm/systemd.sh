@@ -1,14 +1,12 @@
 # shellcheck shell=bash
-# The scenarios of the packages and the unit. /test/old has the packages of version 0.3,
-# and /test/setup-0.4 is the setup script of version 0.4.
+# The scenarios of the packages and the unit. /test/old has the packages of the last release.
 
 # Undoes all that a scenario may have done.
 wipe() {
 	wipe_jobs
 	systemctl stop dlm.service dlm-server.service
-	rpm -e --noscripts dlm
 	rpm -e --noscripts dlm-server
-	dpkg --purge --force-depends dlm dlm-server dlm-controld
+	dpkg --purge --force-depends dlm-server dlm-controld
 	for dir in /var/lib/dlm /var/lib/private/dlm /srv/dlm; do umount $dir; done
 	userdel dlm-server
 	rm -rf /var/lib/{,private/}dlm /srv/dlm /etc/dlm /var/*.volume /usr/local/{bin/dlm*,lib/{systemd,sysusers.d,dlm-server}} \
@@ -114,13 +112,22 @@ privileges() {
 	dlm lock as-root -- true
 }
 
-# Starts version 0.3 with a drop-in and an environment file. Without them, the port would differ.
-start_old() { # PROGRAM
-	mkdir /etc/dlm /etc/systemd/system/dlm.service.d
+# Leaves the data where a server with a dynamic user has it.
+dynamic_user() {
+	install -d -m 700 /var/lib/private
+	mkdir -p /var/lib/private/dlm
+	ln -s private/dlm /var/lib/dlm
+}
+
+# Starts the last release with a drop-in and an environment file. Without them, the port would differ.
+# Both directories of drop-ins are one, as they are on some machines.
+start_old() { # PREFIX
+	mkdir -p /etc/dlm /etc/systemd/system/dlm-server.service.d
+	ln -sT dlm-server.service.d /etc/systemd/system/dlm.service.d
 	echo DLM_SERVER_LISTEN=127.0.0.1:50061 >/etc/dlm/env
-	printf '%s\n' '[Service]' EnvironmentFile=/etc/dlm/env ExecStart= "ExecStart=$1 --data /var/lib/dlm/data" \
+	printf '%s\n' '[Service]' EnvironmentFile=/etc/dlm/env ExecStart= "ExecStart=$1/bin/dlm-server --data /var/lib/dlm/data" \
 		>/etc/systemd/system/dlm.service.d/override.conf
-	systemctl daemon-reload
+	"$1/lib/dlm-server/setup"
 	systemctl enable --now dlm
 	export DLM_SERVER=127.0.0.1:50061
 	fill
@@ -158,12 +165,12 @@ runs_with() { # VARIABLE=VALUE
 }
 
 drop_ins() {
-	dpkg -i old/dlm_*.deb
-	start_old /usr/bin/dlm-server
+	dpkg -i old/dlm-server_*.deb
+	start_old /usr
 	mark=/etc/systemd/system/dlm.service.d/mark.conf
 	printf '%s\n' '[Service]' Environment=MARK=before >$mark
 	systemctl set-property dlm TasksMax=500
-	dpkg -i new/dlm_*_all.deb new/dlm-server_*.deb
+	dpkg -i new/dlm-server_*.deb
 	undisturbed
 	runs_with MARK=before
 	takes_effect dlm old-name
@@ -174,7 +181,7 @@ drop_ins() {
 	systemctl daemon-reload
 	is 600 systemctl show --value -p TasksMax dlm
 
-	# The editor gets the drop-in of 0.3, and its change hides no later one.
+	# The editor gets the existing drop-in, and its change hides no later one.
 	echo 'sed -i /^EnvironmentFile/aEnvironment=EDITED=yes "${@: -1}"' >editor
 	SYSTEMD_EDITOR='bash /test/editor' script -qec 'systemctl edit dlm' /dev/null
 	runs_with EDITED=yes
@@ -183,54 +190,21 @@ drop_ins() {
 	systemctl daemon-reload
 	is '' systemctl show --value -p Environment dlm
 
-	# Back to 0.3, as in the manual.
-	dpkg --purge dlm dlm-server
-	test ! -L /etc/systemd/system/dlm.service.d
-	mv /etc/systemd/system/dlm{-server,}.service.d
-	dpkg -i old/dlm_*.deb
-	is '/etc/dlm/env (ignore_errors=no)' systemctl show --value -p EnvironmentFiles dlm
-}
-
-# Version 0.4 has moved the drop-in, and the copy hides the file that was written afterwards.
-drop_ins_after_0_4() {
-	tar -C /usr/local --strip-components 1 -xzf old/dlm-*-linux-amd64.tar.gz
-	start_old /usr/local/bin/dlm-server
-	mark=/etc/systemd/system/dlm.service.d/mark.conf
-	printf '%s\n' '[Service]' Environment=MARK=moved >$mark
-	touch -d yesterday $mark
-	tar -C /usr/local --strip-components 1 -xzf new/dlm-*-linux-amd64.tar.gz
-	sh setup-0.4
-	mkdir ${mark%/*}
-	printf '%s\n' '[Service]' Environment=MARK=hidden >$mark
-	runs_with MARK=moved
-	/usr/local/lib/dlm-server/setup
-	runs_with MARK=hidden
-	takes_effect dlm later
-	intact
-
-	# A downgrade to 0.4 keeps the link.
-	sh setup-0.4
+	# A downgrade keeps the link.
+	dpkg -i old/dlm-server_*.deb
 	takes_effect dlm downgraded
-
-	# Reverting deletes the link's target. After setup, the old name can be used again.
-	systemctl revert dlm-server
-	is '' systemctl show --value -p DropInPaths dlm
-	/usr/local/lib/dlm-server/setup
-	takes_effect dlm reverted
 }
 
-# From a repository, with the data on a volume where version 0.3 needed it.
+# From a repository, with a dynamic user's data on a volume.
 upgrade_apt() {
-	mkdir -p -m 700 /var/lib/private
+	dynamic_user
 	volume /var/lib/private/dlm
-	apt-get install -y ./old/dlm_*.deb
-	start_old /usr/bin/dlm-server
+	apt-get install -y ./old/dlm-server_*.deb
+	start_old /usr
 	(cd new && apt-ftparchive packages . >Packages)
 	echo 'deb [trusted=yes] file:/test/new ./' >/etc/apt/sources.list
 	apt-get update
 	apt upgrade -y
-	undisturbed
-	apt-get purge -y --autoremove dlm
 	undisturbed
 	restarts_as_new
 }
@@ -238,10 +212,10 @@ upgrade_apt() {
 upgrade_dnf() {
 	dnf=(dnf -y --releasever 1 --noplugins --nogpgcheck)
 	rpm -q shell || rpm -i shell.rpm
-	rpm -i old/dlm-*.rpm
-	start_old /usr/bin/dlm-server
+	dynamic_user
+	rpm -i old/dlm-server-*.rpm
+	start_old /usr
 	"${dnf[@]}" install new/dlm-server-*.rpm
-	fails rpm -q dlm
 	undisturbed
 	restarts_as_new
 	rpm -U --force new/dlm-server-*.rpm
@@ -268,8 +242,9 @@ upgrade_dnf() {
 }
 
 upgrade_tarball() {
+	dynamic_user
 	tar -C /usr/local --strip-components 1 -xzf old/dlm-*-linux-amd64.tar.gz
-	start_old /usr/local/bin/dlm-server
+	start_old /usr/local
 	tar -C /usr/local --strip-components 1 -xzf new/dlm-*-linux-amd64.tar.gz
 	/usr/local/lib/dlm-server/setup
 	undisturbed
@@ -313,13 +288,10 @@ beside_controld() {
 	controld_is_intact
 }
 
-# Without the transitional package, so the old one stays until it is purged.
 upgrade_dpkg() {
-	dpkg -i old/dlm_*.deb
-	start_old /usr/bin/dlm-server
+	dpkg -i old/dlm-server_*.deb
+	start_old /usr
 	dpkg -i new/dlm-server_*.deb
-	undisturbed
-	dpkg --purge dlm
 	undisturbed
 	is '' dpkg --verify dlm-server
 }
