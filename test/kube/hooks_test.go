@@ -63,7 +63,7 @@ func (r *release) syncHook(replicas int, certificate string, flags ...string) *e
 // rollbackHook derives that hook from the other, because Helm renders it only with a cluster.
 func (r *release) rollbackHook(replicas int, certificate string) *exec.Cmd {
 	cmd := r.syncHook(replicas, certificate)
-	cmd.Args = slices.Replace(cmd.Args, 1, 4, "members", "keep")
+	cmd.Args = slices.Replace(cmd.Args, 1, 3, "members", "keep")
 	cmd.Env = append(cmd.Env, "DLM_CHART_SKIP_WITHOUT_QUORUM=true")
 	return cmd
 }

@@ -23,7 +23,7 @@ func TestOnlyArgoCDGetsTheSyncHook(t *testing.T) {
 		{"", asArgoCD + " --is-upgrade", false}, // that render has the Job dlm-shrink
 		{"syncHook=always", "", true},
 		{"syncHook=never", asArgoCD, false},
-		{"syncHook=null", asArgoCD, true}, // the values of a released chart
+		{"syncHook=null", asArgoCD, true}, // --reuse-values may lack it
 		{"offline=dlm-0", asArgoCD, false},
 	} {
 		job, got := render(t, c.values, strings.Fields(c.flags)...)[syncJob]
@@ -33,15 +33,6 @@ func TestOnlyArgoCDGetsTheSyncHook(t *testing.T) {
 		if phase := job.Metadata.Annotations["argocd.argoproj.io/hook"]; got && phase != "PreSync" {
 			t.Errorf("%q %s: the hook's phase is %q", c.values, c.flags, phase)
 		}
-	}
-}
-
-// The image of 0.3 fails on the word "chart", unless it comes after "--".
-func TestOlderImagesSkipTheSyncHook(t *testing.T) {
-	needHelm(t)
-	args := decode[pod](t, render(t, "", asArgoCD)[syncJob].Spec.Template).Spec.Containers[0].Args
-	if args[0] != "--" {
-		t.Errorf("the hook runs dlm %q", args)
 	}
 }
 

@@ -1,6 +1,6 @@
 {{/*
-`helm upgrade --reuse-values` does not add the defaults of a newer chart. So every value that version
-0.3 lacked may be missing.
+`helm upgrade --reuse-values` does not add the defaults of a newer chart. It also passes that gap on
+to the next upgrade, so a value that was added after a release's installation may be missing for good.
 */}}
 
 {{/* The name of the StatefulSet and the client Service. Job and pod names add up to 20 characters. */}}
@@ -179,7 +179,6 @@ spec:
       args: {{ index . 3 | toJson }}
       env: {{- include "dlm.clientEnv" $ | nindent 8 }}
         {{- if eq (index . 1) "rollback" }}
-        # A variable and not a flag, so that the command also runs in the images of 0.3 and 0.4.
         - {name: DLM_CHART_SKIP_WITHOUT_QUORUM, value: "true"}
         {{- end }}
   {{- if $backsUp }}

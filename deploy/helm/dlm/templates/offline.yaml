@@ -2,10 +2,6 @@
 {{- $name := include "dlm.name" $ }}
 {{- if not (regexMatch (printf "^%s-[0-9]+$" $name) .) }}
 {{- fail (printf "offline is %q, but must name a pod such as %s-0" . $name) }}
-{{- end }}
-{{- /* Only the chart of 0.4 had a preStop hook. It ignored offline, so the value may be left over. */}}
-{{- if contains "\"preStop\"" (include "dlm.current" $) }}
-{{- fail "offline stops all servers, but the installed chart ignored it. First upgrade with --set offline=" }}
 {{- end -}}
 apiVersion: v1
 kind: Pod

@@ -26,8 +26,7 @@ current size either, so its hook runs before every sync, even the first.
 {{- $args := list "members" "keep" "--wait=20s" "--connect-timeout=5s" }}
 {{- if $syncs }}
 {{- /* A sync goes on if the cluster does not answer, so an election must not look like that. */}}
-{{- /* Images up to 0.5 lack this command. After "--" they ignore it, and so hinder no sync. */}}
-{{- $args = list "--" "chart" "sync" "--wait=20s" "--connect-timeout=15s" }}
+{{- $args = list "chart" "sync" "--wait=20s" "--connect-timeout=15s" }}
 {{- end }}
 {{- range until (int $.Values.replicas) }}
 {{- $args = append $args (printf "%s-%d" $name .) }}
