@@ -23,20 +23,19 @@ import (
 // Backup returns [ErrUnavailable] if no server responds, [ErrDamaged] with the file and offset if
 // stored data is corrupt, or an error from w or ctx. It also fails while another backup is running.
 func (c *Client) Backup(ctx context.Context, w io.Writer, patience time.Duration) error {
-	return c.backup(ctx, &BackupReceipt{}, w, patience)
+	return c.backup(ctx, BackupReceipt{}, w, patience)
 }
 
 // A BackupReceipt identifies a backup for [Client.ConfirmBackup].
 type BackupReceipt struct {
-	key     uint64
-	awaited bool // whether the server has repeated the key
+	key uint64
 }
 
 // BackupWithReceipt is like [Client.Backup], but the server's metric for the last backup advances only
 // after [Client.ConfirmBackup]. So a backup that the caller fails to store does not silence the alert.
 func (c *Client) BackupWithReceipt(ctx context.Context, w io.Writer, patience time.Duration) (BackupReceipt, error) {
 	receipt := BackupReceipt{key: rand.Uint64() | 1} // never 0
-	if err := c.backup(ctx, &receipt, w, patience); err != nil {
+	if err := c.backup(ctx, receipt, w, patience); err != nil {
 		return BackupReceipt{}, err
 	}
 	return receipt, nil
@@ -45,12 +44,8 @@ func (c *Client) BackupWithReceipt(ctx context.Context, w io.Writer, patience ti
 // ConfirmBackup reports that a backup is stored and verified. The receipt may be another Client's.
 // It retries until ctx ends. No error affects the backup itself.
 //
-// It returns [ErrNotFound] if the leader has changed or restarted since it sent the backup. It does
-// nothing for the backup of a server before 0.10, which has counted it already.
+// It returns [ErrNotFound] if the leader has changed or restarted since it sent the backup.
 func (c *Client) ConfirmBackup(ctx context.Context, receipt BackupReceipt) error {
-	if !receipt.awaited {
-		return nil
-	}
 	return c.administer(ctx, "confirm backup", func(cc *grpc.ClientConn) error {
 		stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, &dlmv1.BackupRequest{ConfirmationKey: receipt.key, Confirm: true})
 		if err != nil {
@@ -58,7 +53,7 @@ func (c *Client) ConfirmBackup(ctx context.Context, receipt BackupReceipt) error
 		}
 		switch _, err := stream.Recv(); {
 		case err == nil: // closing the connection ends this unwanted backup
-			return fmt.Errorf("%w: an older member has become the leader", ErrNotFound)
+			return fmt.Errorf("%w: the server sends a backup instead", ErrUnsupported)
 		case errors.Is(err, io.EOF):
 			return nil
 		case status.Code(err) == codes.ResourceExhausted: // the server cannot check the permission for now
@@ -69,7 +64,7 @@ func (c *Client) ConfirmBackup(ctx context.Context, receipt BackupReceipt) error
 	})
 }
 
-func (c *Client) backup(ctx context.Context, r *BackupReceipt, w io.Writer, patience time.Duration) error {
+func (c *Client) backup(ctx context.Context, r BackupReceipt, w io.Writer, patience time.Duration) error {
 	if err := checkDuration("patience", patience); err != nil {
 		return err
 	}
@@ -96,7 +91,7 @@ const backupTries = 3
 var errBackupTimeout = fmt.Errorf("%w: the server did not answer in time", ErrUnavailable)
 
 // backupFrom makes one attempt at a backup, and reports whether it began to write to w.
-func backupFrom(ctx context.Context, n *network, attempt int, r *BackupReceipt, w io.Writer, patience time.Duration) (bool, error) {
+func backupFrom(ctx context.Context, n *network, attempt int, r BackupReceipt, w io.Writer, patience time.Duration) (bool, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	first := func() {}
@@ -114,8 +109,8 @@ func backupFrom(ctx context.Context, n *network, attempt int, r *BackupReceipt, 
 	return began, n.atServer(cc, err)
 }
 
-// copyBackup streams a backup to w. It calls first as soon as data arrives, and updates r.
-func copyBackup(ctx context.Context, cc *grpc.ClientConn, r *BackupReceipt, w io.Writer, first func()) (began bool, err error) {
+// copyBackup streams a backup to w. It calls first as soon as data arrives.
+func copyBackup(ctx context.Context, cc *grpc.ClientConn, r BackupReceipt, w io.Writer, first func()) (began bool, err error) {
 	stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, &dlmv1.BackupRequest{ConfirmationKey: r.key})
 	for err == nil {
 		var p *dlmv1.BackupPart
@@ -124,7 +119,6 @@ func copyBackup(ctx context.Context, cc *grpc.ClientConn, r *BackupReceipt, w io
 		}
 		first()
 		began = true
-		r.awaited = p.GetConfirmationKey() != 0
 		if _, err := w.Write(p.GetData()); err != nil {
 			return began, err
 		}

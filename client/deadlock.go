@@ -80,7 +80,7 @@ func (c *Client) CheckDeadlock(ctx context.Context) (DeadlockReport, error) {
 
 // CheckReadableDeadlock is like [Client.CheckDeadlock], but searches as if the cluster had only the
 // locks that the client may read. It misses a cycle that passes through another lock, and a wait for
-// such a lock raises no Doubt. It fails with [ErrUnsupported] if the leader is too old.
+// such a lock raises no Doubt.
 func (c *Client) CheckReadableDeadlock(ctx context.Context) (DeadlockReport, error) {
 	return checkDeadlock(ctx, c.ReadableLocks)
 }

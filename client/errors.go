@@ -62,7 +62,8 @@ var (
 	ErrDeadline = engine.ErrDeadline
 	// ErrInvalid means that the request is malformed or that one of its values is out of range.
 	ErrInvalid = engine.ErrInvalid
-	// ErrUnsupported means that the server does not support the operation.
+	// ErrUnsupported means that the server does not support the operation. Opening or attaching a
+	// session fails with it if the cluster is too old for this client.
 	ErrUnsupported = engine.ErrUnsupported
 	// ErrTooOld means that the server has discarded the request's result, or that the request was
 	// abandoned before it arrived. The server does not execute it now.

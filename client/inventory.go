@@ -49,7 +49,7 @@ func PoolDryRun() PoolOption { return func(o *poolOptions) { o.dryRun = true } }
 //
 // It returns [ErrInUse] if it would change or remove a held slot: disable the slot, and wait for its
 // release. Under an exclusive hold of the pool, it may change attributes, once all servers run release
-// 0.11. It returns [ErrUnsupported] until all servers run release 0.10.
+// 0.11.
 func (c *Client) ApplyInventory(ctx context.Context, pool string, slots []SlotSpec, opts ...PoolOption) (Applied, error) {
 	what := fmt.Sprintf("apply the inventory of %q", pool)
 	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_APPLY}

@@ -29,7 +29,7 @@ type Leader struct {
 // While the client is cut off from the cluster, Observe yields nothing, so the last leader may be
 // out of date for any length of time. [Client.ObserveWithin] reports that.
 //
-// The sequence ends with an error: that of ctx, or [ErrUnsupported] if the server is too old.
+// The sequence ends with an error, such as that of ctx.
 func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		last, first := Leader{}, true

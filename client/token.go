@@ -221,8 +221,7 @@ func (c *Client) NewToken(ctx context.Context, who string) (token string, err er
 }
 
 // NewExpiringToken is like [Client.NewToken], for a token that expires at the given time by the
-// leader's clock; see [ErrTokenExpired]. The time is rounded down to a second. NewExpiringToken returns
-// [ErrUnsupported] until all servers run release 0.7 or later.
+// leader's clock; see [ErrTokenExpired]. The time is rounded down to a second.
 func (c *Client) NewExpiringToken(ctx context.Context, who string, expires time.Time) (token string, err error) {
 	date := expires.UTC().Format(time.RFC3339)
 	if !expires.After(time.Now()) {
@@ -259,11 +258,10 @@ func (c *Client) newToken(ctx context.Context, who, suffix string) (token string
 // tokens without a reason.
 func (c *Client) WithdrawToken(ctx context.Context, which, why string) (err error) {
 	// If the permissions would exceed their size limit, retry without the reason: servers reserve
-	// space to mark every token as revoked. Earlier releases do not, so the last attempt frees space
-	// by dropping the token's comment.
-	for _, how := range []acl.Withdrawal{{Why: why}, {}, {DropComment: true}} {
+	// space to mark every token as revoked.
+	for _, reason := range []string{why, ""} {
 		err = c.changeRights(ctx, func(text string) (string, error) {
-			text, found := acl.Withdraw(text, which, how)
+			text, found := acl.Withdraw(text, which, reason)
 			if found == 0 {
 				return "", fmt.Errorf("client: withdraw the access token of %q: %w: no valid token matches",
 					jwttext.Redact(which), ErrNotFound)

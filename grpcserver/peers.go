@@ -127,7 +127,6 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 		Self: self, Join: join, StartChance: start,
 		MemberID:      self.GetId(),
 		Version:       o.Version,
-		BatchVersion:  testhook.BatchVersion(o.Dir),
 		VersionLimit:  limit,
 		InflightBytes: testhook.InflightBytes(o.Dir),
 		SnapshotBytes: o.SnapshotBytes,

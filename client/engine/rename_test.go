@@ -10,7 +10,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// deny answers as servers up to 0.7 answer another name: with the stamp of their last entry.
+// deny answers a request under another name. The stamp may be that of an earlier entry.
 func (s *script) deny(r *dlmv1.Request, stamp time.Duration) {
 	s.answer(&dlmv1.Answer{
 		Session: r.GetSession(), Sequence: r.GetSequence(), Key: r.GetAttach().GetKey(),

@@ -21,12 +21,9 @@ func (s *session) setWindow(a *dlmv1.Answer) {
 // windowLimit returns how much of the window a class may fill. The reserves ensure that releases
 // never wait for acquires, and that keep-alives wait for neither.
 func (s *session) windowLimit(c class) int {
-	usable := s.window
 	// The last place is kept for the Close, since keep-alives that a full disk refuses may take all
-	// others. Release 0.1 can be configured with a window that is too small for that.
-	if usable >= 4 {
-		usable--
-	}
+	// others.
+	usable := max(1, s.window-1)
 	reserve := max(1, min(16, s.window/8))
 	switch c {
 	case classKeepAlive:

@@ -63,13 +63,13 @@ func TestCompare(t *testing.T) {
 // Every spelling that the parser accepts is found: a token that was missed would stay valid.
 func TestWithdraw(t *testing.T) {
 	const text = "\ufeffci token 0123ABCD9  # made today\r\n\"ci\"\t\"token\" \"0b\"#\nci token 0c withdrawn\nbob token 0d\nci read token"
-	got, n := Withdraw(text, "ci", Withdrawal{Why: "lost\n"})
+	got, n := Withdraw(text, "ci", "lost\n")
 	const want = "ci token 0123ABCD9 withdrawn \"lost\\n\"  # made today\r\n\"ci\"\t\"token\" \"0b\" withdrawn \"lost\\n\"\nci token 0c withdrawn\nbob token 0d\nci read token"
 	if got != want || n != 2 {
 		t.Errorf("%d in %q", n, got)
 	}
 	for which, want := range map[string]int{"0123abcd": 1, "0123ABCD": 1, "0123abc": 0} {
-		if _, n := Withdraw(text, which, Withdrawal{}); n != want {
+		if _, n := Withdraw(text, which, ""); n != want {
 			t.Errorf("%q names %d tokens, want %d", which, n, want)
 		}
 	}

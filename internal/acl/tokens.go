@@ -32,15 +32,9 @@ func (t Token) String() string {
 	return text
 }
 
-// Withdrawal says how Withdraw rewrites a line.
-type Withdrawal struct {
-	Why         string
-	DropComment bool
-}
-
 // Withdraw marks the valid tokens that belong to the client which, or whose hash starts with which
-// and at least 8 digits. It returns the new text and how many it has marked.
-func Withdraw(text, which string, how Withdrawal) (string, int) {
+// and at least 8 digits. why may be empty. It returns the new text and how many it has marked.
+func Withdraw(text, which, why string) (string, int) {
 	var lines []string
 	found := 0
 	digits := strings.ToLower(which)
@@ -49,10 +43,10 @@ func Withdraw(text, which string, how Withdrawal) (string, int) {
 		if ok && !t.Withdrawn && (t.Who == which || len(digits) >= 8 && strings.HasPrefix(t.Hash, digits)) {
 			found++
 			mark, comment := " withdrawn", l.Text[l.wordEnd:]
-			if how.Why != "" {
-				mark += " " + strconv.Quote(how.Why)
+			if why != "" {
+				mark += " " + strconv.Quote(why)
 			}
-			if how.DropComment || strings.HasPrefix(comment, "#") { // after a quote; it would join the mark
+			if strings.HasPrefix(comment, "#") { // after a quote; it would join the mark
 				comment = ""
 			}
 			l.Text = l.Text[:l.wordEnd] + mark + comment

@@ -19,7 +19,7 @@ func TestDatesInChanges(t *testing.T) {
 func TestWithdrawKeepsTheDate(t *testing.T) {
 	const line = "c token 0123abcd9 # @expires=2030-01-31T12:00:00Z"
 	for _, which := range []string{"c", "0123abcd"} {
-		if got, _ := Withdraw(line, which, Withdrawal{}); got != "c token 0123abcd9 withdrawn # @expires=2030-01-31T12:00:00Z" {
+		if got, _ := Withdraw(line, which, ""); got != "c token 0123abcd9 withdrawn # @expires=2030-01-31T12:00:00Z" {
 			t.Errorf("%s: %q", which, got)
 		}
 	}

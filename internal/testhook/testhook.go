@@ -10,18 +10,6 @@ import (
 // client sets it.
 var Holds func(client any, lock string) map[uint64][]context.Context
 
-var batchVersions sync.Map // by data directory
-
-// LimitBatchVersion makes the server on a data directory write log entries as an older release does.
-func LimitBatchVersion(dir string, version uint64) { batchVersions.Store(dir, version) }
-
-// BatchVersion returns the limit for a data directory, or 0.
-func BatchVersion(dir string) uint64 {
-	stored, _ := batchVersions.Load(dir)
-	version, _ := stored.(uint64)
-	return version
-}
-
 var inflightBytes sync.Map // by data directory
 
 // LimitInflightBytes sets replica.Config.InflightBytes for the server on a data directory.

@@ -19,7 +19,6 @@ import (
 // backupMock sends a given backup, and records the keys that it gets.
 type backupMock struct {
 	dlmv1grpc.UnimplementedAdminServer
-	older                bool
 	backup               []byte
 	answer               codes.Code
 	requested, confirmed atomic.Uint64
@@ -34,9 +33,6 @@ func (m *backupMock) Backup(r *dlmv1.BackupRequest, stream grpc.ServerStreamingS
 		return status.Error(m.answer, "as planned")
 	}
 	m.requested.Store(key)
-	if m.older {
-		key = 0
-	}
 	return stream.Send(&dlmv1.BackupPart{Data: m.backup, ConfirmationKey: key})
 }
 
@@ -68,20 +64,18 @@ func TestOnlyAStoredBackupIsConfirmed(t *testing.T) {
 	for name, c := range map[string]struct {
 		args         string
 		missingBytes int
-		older        bool
 		answer       codes.Code
 		want         outcome
 	}{
 		"file":           {args: "file", want: stored},
 		"series":         {args: ". --keep 1", want: stored},
-		"older server":   {args: "file", older: true, want: outcome{succeeds: true, hasKey: true}},
 		"another leader": {args: "file", answer: codes.NotFound, want: outcome{true, true, true, true}},
 		"overload":       {args: "file", answer: codes.ResourceExhausted, want: stored},
 		"stream":         {args: "-", want: outcome{succeeds: true}},
 		"corrupt file":   {args: "file", missingBytes: 1, want: outcome{hasKey: true}},
 		"corrupt series": {args: ". --keep 1", missingBytes: 1, want: outcome{hasKey: true}},
 	} {
-		mock := &backupMock{backup: whole[:len(whole)-c.missingBytes], answer: c.answer, older: c.older}
+		mock := &backupMock{backup: whole[:len(whole)-c.missingBytes], answer: c.answer}
 		code, out := shell(t, mock.serve(t), t.TempDir(), "dlm backup --connect-timeout 1m > /dev/null "+c.args)
 		key, confirmed := mock.requested.Load(), mock.confirmed.Load()
 		got := outcome{code == 0, key != 0, confirmed != 0, strings.Contains(out, "warning")}

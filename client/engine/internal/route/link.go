@@ -231,7 +231,7 @@ func (r *Router) outranks(now time.Duration, c *conn) error {
 	case !sameLeader && (newer || r.isAt(c.to, l.hello.GetNext())):
 		return fmt.Errorf("%w: %s is no longer the leader, and %s is", ErrUnavailable, old, next)
 	case !sameLeader && now-l.silentSince >= minSilence:
-		// The terms may say nothing: older servers send 0, and a restored cluster starts over.
+		// The terms may say nothing: a restored cluster starts over.
 		return fmt.Errorf("%w: %s stopped responding, and another member leads", ErrUnavailable, old)
 	case r.state != Linked && r.reached(now, r.switchAt(c)):
 		return fmt.Errorf("%w: %s stopped responding, and the leader answers at %s", ErrUnavailable, old, next)

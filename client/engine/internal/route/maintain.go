@@ -99,7 +99,7 @@ func (r *Router) standBy(c *conn) {
 	duplicate := r.has(func(o *conn) bool {
 		return o.phase == standby && o.hello.GetMemberId() == c.hello.GetMemberId()
 	})
-	if !c.hello.GetStandby() || duplicate || r.isOutdated(c) { // earlier releases close it
+	if duplicate || r.isOutdated(c) {
 		c.to.useless = !r.isOutdated(c) && !r.standsByAt(c.to)
 		r.close(c)
 		return

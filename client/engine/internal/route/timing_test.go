@@ -34,7 +34,7 @@ const (
 type situation struct {
 	listed     string // default: "a b c"
 	single     bool   // a is the only server
-	noStandby  bool   // the followers close probes
+	noStandby  bool   // the followers are down until time 0
 	crowded    bool
 	unanswered bool // the link has carried only its hello
 	calling    bool
@@ -97,7 +97,7 @@ func TestDialTimes(t *testing.T) {
 		{
 			"idle, no standby, the leader has died",
 			situation{deadline: 6 * sec, noStandby: true, event: reset, a: refuses},
-			"b? 0.00, c? 0.00, a? 0.00, b 0.00", "b? 1.75, c? 1.75, a? 1.75, b 1.75",
+			"b? 0.00, c? 0.00, a? 3.98, b 4.24", "b? 1.75, c? 1.75, a? 4.77, b 5.30",
 		},
 		{
 			"idle, a single server",
@@ -256,6 +256,9 @@ func (b *bench) connect(d Dial) {
 	if b.zero == 0 {
 		does = works
 	}
+	if b.zero == 0 && b.noStandby && d.Address != "a" {
+		does = refuses
+	}
 	if b.listed == "lb" && d.Address != "lb" {
 		does = drops
 	}
@@ -274,7 +277,7 @@ func (b *bench) hello(d Dial) *dlmv1.Hello {
 	h := &dlmv1.Hello{ClusterId: []byte("one"), MemberId: 'a', Term: 1, Crowded: b.crowded}
 	switch {
 	case d.Probe && d.Address != "a":
-		h.MemberId, h.Follower, h.Standby = uint64(d.Address[0]), true, !b.noStandby
+		h.MemberId, h.Follower, h.Standby = uint64(d.Address[0]), true, true
 	case !b.single:
 		h.Members = []string{"a", "b", "c"}
 	}
