@@ -132,10 +132,10 @@ func (s *session) dropUnsentAcquire(r *request) {
 		s.onChangeFailed(r)
 		return
 	}
-	for _, sl := range r.allSlots() {
-		sl.acquiring = nil
+	for _, acq := range r.allAcquisitions() {
+		acq.acquiring = nil
 	}
-	s.settleSlots(r)
+	s.settleAcquisitions(r)
 }
 
 // onCancelAnswer handles the outcome of an abandoned acquire, which the answer to its cancel reports.
@@ -153,19 +153,19 @@ func (s *session) onCancelAnswer(r *request, a *dlmv1.Answer) {
 		} else {
 			s.onChangeFailed(acquire)
 		}
-	case acquire.slots != nil:
-		for _, sl := range acquire.slots {
-			sl.endAcquire()
+	case acquire.acquisitions != nil:
+		for _, acq := range acquire.acquisitions {
+			acq.endAcquire()
 		}
 		if granted {
-			s.releaseSlots(acquire.slots, a.GetHolds())
+			s.releaseAcquisitions(acquire.acquisitions, a.GetHolds())
 		}
-		s.settleSlots(acquire)
+		s.settleAcquisitions(acquire)
 	default:
-		acquire.slot.endAcquire()
+		acquire.acquisition.endAcquire()
 		if granted {
-			s.releaseSlot(acquire.slot, a.GetToken())
+			s.releaseAcquisition(acquire.acquisition, a.GetToken())
 		}
-		s.settleSlot(acquire.slot)
+		s.settleAcquisition(acquire.acquisition)
 	}
 }

@@ -48,7 +48,7 @@ func (e *Engine) Release(now time.Duration, session uint64, name string, token u
 
 // delayRelease lets the release of a hold wait, unless somebody is known to want the lock.
 func (e *Engine) delayRelease(r *request, h *hold) {
-	l := h.slot.lock
+	l := h.acquisition.lock
 	if h.contended || len(l.queue) > 0 || l.acquiring() {
 		return
 	}
@@ -97,10 +97,10 @@ func (s *session) canFollowRelease(l *lock, c *call) bool {
 	if !isTry(c.acquire) || isMultiLock(c.acquire) || l.changing() {
 		return false
 	}
-	for _, sl := range l.slots() {
-		r := s.releases[sl.releasing]
+	for _, acq := range l.acquisitions() {
+		r := s.releases[acq.releasing]
 		releasing := r != nil && r.background
-		if sl.busy() && !releasing {
+		if acq.busy() && !releasing {
 			return false
 		}
 	}

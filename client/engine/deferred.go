@@ -25,10 +25,10 @@ func (d deferred) caller() *call {
 	return d.request.call
 }
 
-func (h *hold) deferChange(c *call) { h.slot.lock.addDeferred(deferred{hold: h, change: c}) }
+func (h *hold) deferChange(c *call) { h.acquisition.lock.addDeferred(deferred{hold: h, change: c}) }
 
 func (h *hold) deferAnswer(r *request, a *dlmv1.Answer) {
-	h.slot.lock.addDeferred(deferred{hold: h, request: r, answer: a})
+	h.acquisition.lock.addDeferred(deferred{hold: h, request: r, answer: a})
 }
 
 func (l *lock) addDeferred(d deferred) {
@@ -71,7 +71,7 @@ func (s *session) resumeDeferred(l *lock) {
 func (s *session) resume(d deferred) {
 	switch {
 	case d.hold.changing():
-		d.hold.slot.lock.addDeferred(d)
+		d.hold.acquisition.lock.addDeferred(d)
 	case d.change == nil:
 		s.dispatch(s.e.now, d.request, d.answer)
 	case d.hold.live():
@@ -87,10 +87,10 @@ func overtakenByChange(release *request, a *dlmv1.Answer) *hold {
 	if a.GetReason() != dlmv1.Reason_REASON_STALE_TOKEN {
 		return nil
 	}
-	if release.call == nil || release.slot == nil {
+	if release.call == nil || release.acquisition == nil {
 		return nil
 	}
-	for _, r := range release.slot.lock.changes() {
+	for _, r := range release.acquisition.lock.changes() {
 		if r.replaces.token == release.token {
 			return r.replaces
 		}
@@ -106,7 +106,7 @@ func (s *session) takeUnlockCall(h *hold) (c *call, to uint64) {
 		c, to = r.call, r.op.GetRelease().GetTo()
 		r.call = nil
 	}
-	for _, d := range h.slot.lock.deferred() {
+	for _, d := range h.acquisition.lock.deferred() {
 		if d.hold != h || !d.isUnlock() {
 			continue
 		}

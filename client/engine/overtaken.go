@@ -12,9 +12,9 @@ import (
 
 // markOvertakable marks the unanswered acquires of a lock, before another request for it begins.
 func (l *lock) markOvertakable() {
-	for _, sl := range l.slots() {
-		if sl.acquiring != nil {
-			sl.acquiring.overtakable = true
+	for _, acq := range l.acquisitions() {
+		if acq.acquiring != nil {
+			acq.acquiring.overtakable = true
 		}
 	}
 }
@@ -31,6 +31,6 @@ func (r *request) overtaken(a *dlmv1.Answer) bool {
 // tryWouldWait reports whether an acquire is a try that cannot be sent again at once.
 func (s *session) tryWouldWait(r *request) bool {
 	a := r.call.acquire
-	blocked := func(sl *slot) bool { return !s.canAcquire(sl.lock, a) }
-	return isTry(a) && slices.ContainsFunc(r.allSlots(), blocked)
+	blocked := func(acq *acquisition) bool { return !s.canAcquire(acq.lock, a) }
+	return isTry(a) && slices.ContainsFunc(r.allAcquisitions(), blocked)
 }
