@@ -300,7 +300,7 @@ const (
 	// Fails with REASON_IN_USE while the pool has holders or waiters.
 	ChangePool_KIND_REMOVE ChangePool_Kind = 4
 	// Replaces the inventory, and defines the pool if necessary. A name keeps its number, and stays disabled.
-	// Fails with REASON_IN_USE if it would change or remove a held slot. Since Batch.version 9.
+	// Fails with REASON_IN_USE if it would change or remove a held slot.
 	// Since version 10, attributes may change under an exclusive hold.
 	ChangePool_KIND_APPLY ChangePool_Kind = 5
 )
@@ -1120,7 +1120,7 @@ func (x *Close) GetHolds() []*Close_Hold {
 }
 
 // Ending says how the work under a hold ended. The history, the log and the metrics follow from it.
-// If it is absent, the work was finished. Send it only if Hello.batch_version is at least 5.
+// If it is absent, the work was finished.
 //
 // If the server has already ended the hold as a loss, only exit_status counts.
 type Ending struct {
@@ -1132,8 +1132,7 @@ type Ending struct {
 	KeepNanos uint64 `protobuf:"varint,2,opt,name=keep_nanos,json=keepNanos,proto3" json:"keep_nanos,omitempty"`
 	// The exit status of the work's command, or 128 plus the number of the signal that ended it.
 	ExitStatus *uint32 `protobuf:"varint,3,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
-	// The remaining fields affect only named slots, so an exclusive hold ignores them. Send them only for
-	// such slots: before Batch.version 9, the request fails with REASON_UNSUPPORTED.
+	// The remaining fields affect only named slots, so an exclusive hold ignores them.
 	//
 	// With KIND_FINISHED: the next holder need not clean the slots up.
 	Clean bool `protobuf:"varint,4,opt,name=clean,proto3" json:"clean,omitempty"`
@@ -1250,11 +1249,10 @@ type Acquire struct {
 	// a broken connection, the server cancels the acquire and releases the lock if it was already
 	// granted. Send such an acquire only once; a duplicate is rejected.
 	//
-	// A new leader cancels the acquire if it still waits, provided that no member runs release 0.3
-	// or an older one. The session keeps a lock whose answer was lost in transit or with the leader. Its
-	// next Acquire of the lock then fails with REASON_ALREADY_HELD and returns the token. Release that
-	// token and acquire again, because the server may be about to release it. The client described at
-	// service Locks has none of these cases.
+	// A new leader cancels the acquire if it still waits. The session keeps a lock whose answer was
+	// lost in transit or with the leader. Its next Acquire of the lock then fails with
+	// REASON_ALREADY_HELD and returns the token. Release that token and acquire again, because the
+	// server may be about to release it. The client described at service Locks has none of these cases.
 	CancelWithCall bool `protobuf:"varint,8,opt,name=cancel_with_call,json=cancelWithCall,proto3" json:"cancel_with_call,omitempty"`
 	// Uses the lock as a counting semaphore with this many permits. Requires MODE_SHARED. 0 allows
 	// any number of shared holders. All shared holders and waiters must use the same number.
@@ -1279,7 +1277,7 @@ type Acquire struct {
 	// request sets them. The answer lists the new hold in `holds`.
 	//
 	// A downgrade to MODE_SHARED is granted immediately. Unless it names permits, it restores the
-	// permits and the weight that the hold had before an upgrade (since Batch.version 3).
+	// permits and the weight that the hold had before an upgrade.
 	//
 	// An upgrade to MODE_EXCLUSIVE goes to the front of the queue and waits for the other shared
 	// holders to release. Two pending upgrades would deadlock, so the second fails with
@@ -1287,27 +1285,26 @@ type Acquire struct {
 	// ended.
 	Replaces uint64 `protobuf:"varint,12,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// Lets the acquire wait behind the session's own holds and waiters, in any mode, as if they were
-	// another session's. It has no effect on a mode change. Send it only if Hello.batch_version is at
-	// least 5.
+	// another session's. It has no effect on a mode change.
 	//
 	// Such acquires may fill only half of holds_per_session, of waiters_per_lock, and of the client's
 	// quotas of locks and waiters. Beyond that, the server ignores this field.
 	//
 	// If a revoked hold of the session stops blocking the lock before the session has acknowledged it,
-	// such a waiter fails with REASON_ALREADY_HELD (since Batch.version 6). Acquire again.
+	// such a waiter fails with REASON_ALREADY_HELD. Acquire again.
 	BehindOwn bool `protobuf:"varint,13,opt,name=behind_own,json=behindOwn,proto3" json:"behind_own,omitempty"`
 	// The minimum hold time. If the session expires, the lock is kept until this long after the grant.
 	// A Release or Close keeps it only with Ending.keep_nanos. At most max_hold_limit_nanos, and the
 	// acquire fails if as many holds are kept as Limits.locks allows locks. A mode change inherits what
-	// is left of it. Send it only if Hello.batch_version is at least 5.
+	// is left of it.
 	MinHoldNanos uint64 `protobuf:"varint,14,opt,name=min_hold_nanos,json=minHoldNanos,proto3" json:"min_hold_nanos,omitempty"`
 	// Takes `weight` slots of a pool, whatever its size; see ChangePool. Requires MODE_SHARED and no
-	// permits. It fails with REASON_NOT_FOUND if the lock is not a pool. Since Batch.version 7.
+	// permits. It fails with REASON_NOT_FOUND if the lock is not a pool.
 	Pool bool `protobuf:"varint,15,opt,name=pool,proto3" json:"pool,omitempty"`
 	// Takes only named slots that meet all of up to 8 terms, as in "os=android,name!=pixel-a". A missing
 	// attribute counts as empty. At most 1024 bytes. Requires `pool`, and excludes `also` and `replaces`.
 	// If fewer slots match than `weight`, the acquire fails with REASON_OTHER_PERMITS, and `limit` is their
-	// number. Since Batch.version 9.
+	// number.
 	//
 	// Since Batch.version 10, a term may also be KEY>=BOUND or KEY<BOUND. These compare numbers separated
 	// by dots, part by part: 17.10 is above 17.5, and 13 equals 13.0. Any other value matches neither, and
@@ -1710,8 +1707,7 @@ func (x *SetValue) GetValue() []byte {
 }
 
 // ReportExit records how the command ended that ran under a hold of this session, for the lock's
-// history. The hold may have ended already. Nothing else changes. Since Batch.version 4; until then
-// it fails with REASON_UNSUPPORTED. From Batch.version 5 on, use Ending.exit_status instead.
+// history. The hold may have ended already. Nothing else changes. Prefer Ending.exit_status.
 type ReportExit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
@@ -1918,10 +1914,10 @@ func (x *Revoke) GetWhy() string {
 // RevokeSession ends another session. Its further requests are rejected, its pending acquires fail,
 // and its holds are revoked as by Revoke. The session acknowledges the revocation with Close.
 //
-// Since Batch.version 6, it also frees the holds that are kept for the session, even if that has ended.
+// It also frees the holds that are kept for the session, even if that has ended.
 //
-// Returns, since that version: losses (the first 1,000 holds that it took; those that were only kept
-// have REASON_OK), and length (the number of all of them).
+// Returns: losses (the first 1,000 holds that it took; those that were only kept have REASON_OK),
+// and length (the number of all of them).
 type RevokeSession struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -2116,15 +2112,14 @@ func (x *Delete) GetToken() uint64 {
 }
 
 // ChangePool defines, changes or removes a pool: a semaphore whose size the cluster stores. Each change
-// is safe to repeat. It needs the pools permission. Since Batch.version 7; until then it fails with
-// REASON_UNSUPPORTED.
+// is safe to repeat. It needs the pools permission.
 //
 // A slot is in service if it is below the size and not disabled. Only such slots are granted, but a
 // holder keeps a slot that goes out of service. While none is in service, all acquires of slots wait.
 // Otherwise one that needs more than are in service for it fails with REASON_OTHER_PERMITS, on arrival
 // or by the change, and `limit` is their number. A downgrade cannot wait, so it then fails in both cases.
-// A shared acquire without `pool` or `permits` fails with the same reason. Since Batch.version 8,
-// KIND_ENABLE rejects no waiter.
+// A shared acquire without `pool` or `permits` fails with the same reason. KIND_ENABLE
+// rejects no waiter.
 //
 // A named pool has an inventory, and other rules for waiters. An acquire fails only if too few slots
 // match it, in service or not. A waiter claims its matches in service, unless they are too few, and an
@@ -2144,7 +2139,7 @@ type ChangePool struct {
 	// For KIND_DISABLE: an explanation of up to 256 bytes. If it is empty, an earlier one stays.
 	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	// Instead of `slot`: up to 1000 slots, by number and by name, which all change at once. In a named pool
-	// each must exist, or the change fails with REASON_NOT_FOUND. Since Batch.version 9.
+	// each must exist, or the change fails with REASON_NOT_FOUND.
 	Slots []uint64 `protobuf:"varint,6,rep,packed,name=slots,proto3" json:"slots,omitempty"`
 	Names []string `protobuf:"bytes,7,rep,name=names,proto3" json:"names,omitempty"`
 	// The remaining fields are for KIND_APPLY. The inventory has 1 to 1000 slots.
@@ -3301,7 +3296,7 @@ type Hold struct {
 	// The stamp at which the hold limit passes. 0 means no limit.
 	HoldDeadline uint64       `protobuf:"varint,4,opt,name=hold_deadline,json=holdDeadline,proto3" json:"hold_deadline,omitempty"`
 	Slots        []*SlotRange `protobuf:"bytes,5,rep,name=slots,proto3" json:"slots,omitempty"`
-	// Only in the answer to an Attach or a ListHolds, since Batch.version 6: the hold's minimum hold time
+	// Only in the answer to an Attach or a ListHolds: the hold's minimum hold time
 	// if it has not passed, and how much of it is left. Pass the former as Ending.keep_nanos.
 	MinHoldNanos     uint64 `protobuf:"varint,6,opt,name=min_hold_nanos,json=minHoldNanos,proto3" json:"min_hold_nanos,omitempty"`
 	MinHoldLeftNanos uint64 `protobuf:"varint,7,opt,name=min_hold_left_nanos,json=minHoldLeftNanos,proto3" json:"min_hold_left_nanos,omitempty"`
@@ -3853,8 +3848,7 @@ type GetLock struct {
 	// token; a waiter needs only session, sequence and place.
 	AfterHolder *Holder `protobuf:"bytes,2,opt,name=after_holder,json=afterHolder,proto3" json:"after_holder,omitempty"`
 	AfterWaiter *Waiter `protobuf:"bytes,3,opt,name=after_waiter,json=afterWaiter,proto3" json:"after_waiter,omitempty"`
-	// Return explanations for the first 100 waiters of the answer, and for a waiting upgrade. Servers
-	// that do not know this field return none.
+	// Return explanations for the first 100 waiters of the answer, and for a waiting upgrade.
 	Explain bool `protobuf:"varint,4,opt,name=explain,proto3" json:"explain,omitempty"`
 	// With `explain`: only for the waiters of this session, wherever they are in the answer.
 	ExplainSession uint64 `protobuf:"varint,5,opt,name=explain_session,json=explainSession,proto3" json:"explain_session,omitempty"`
@@ -4426,7 +4420,7 @@ func (x *ListHolds) GetExpiring() bool {
 }
 
 // ListHistory lists the ended holds that the cluster remembers. The caller needs the read permission
-// for the lock, or for the whole prefix. Nothing is recorded before Batch.version 4.
+// for the lock, or for the whole prefix.
 //
 // Returns: history, the most recently ended first, and more.
 type ListHistory struct {
@@ -4443,7 +4437,6 @@ type ListHistory struct {
 	Losses bool `protobuf:"varint,5,opt,name=losses,proto3" json:"losses,omitempty"`
 	// List only holds with this text in their lock's name, a slot's name, their label or their principal,
 	// in any letter case, or whose session has this ID.
-	// Older servers ignore this field and the next.
 	Find string `protobuf:"bytes,6,opt,name=find,proto3" json:"find,omitempty"`
 	// List only holds of this session.
 	Session       uint64 `protobuf:"varint,7,opt,name=session,proto3" json:"session,omitempty"`
@@ -4729,7 +4722,7 @@ func (x *EndedHold) GetSlots() []*SlotRange {
 }
 
 // Browse answers as if the cluster had only the locks and pools that the caller may read. Any
-// permission suffices. A leader that does not know it answers REASON_UNSUPPORTED.
+// permission suffices.
 type Browse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to View:
@@ -6741,7 +6734,7 @@ type FileInfo struct {
 	// CRC-32C of the whole file.
 	Checksum uint32 `protobuf:"varint,4,opt,name=checksum,proto3" json:"checksum,omitempty"`
 	// Identifies the file while it grows. A file that is deleted and created again has a new ID, and so
-	// has every file of a restored cluster. 0 if the server is too old to send it.
+	// has every file of a restored cluster.
 	Id            uint64 `protobuf:"varint,5,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6846,7 +6839,6 @@ type MemberInfo struct {
 	// The member's disk is clearly slower than those of a majority of the voters.
 	SlowDisk bool `protobuf:"varint,15,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
 	// The member has reported to this leader, so version, disk_level, disk_free and unready are known.
-	// Servers up to version 0.4 never set this.
 	Reported bool `protobuf:"varint,16,opt,name=reported,proto3" json:"reported,omitempty"`
 	// disk_level is above 0 for lack of inodes, not of bytes.
 	DiskLacksInodes bool `protobuf:"varint,17,opt,name=disk_lacks_inodes,json=diskLacksInodes,proto3" json:"disk_lacks_inodes,omitempty"`
@@ -6857,7 +6849,7 @@ type MemberInfo struct {
 	Lagging bool `protobuf:"varint,19,opt,name=lagging,proto3" json:"lagging,omitempty"`
 	// Set while the member reports that it downloads a snapshot and its files.
 	Download *DownloadProgress `protobuf:"bytes,20,opt,name=download,proto3" json:"download,omitempty"`
-	// The earlier release, such as "0.7", for whose sake this member keeps the cluster from writing a newer
+	// The earlier release, such as "0.11", for whose sake this member keeps the cluster from writing a newer
 	// format. Empty without the server's flag --compatible-with, or if the data is already newer.
 	CompatibleWith string `protobuf:"bytes,21,opt,name=compatible_with,json=compatibleWith,proto3" json:"compatible_with,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -7381,7 +7373,7 @@ type Hello struct {
 	// cluster_id, member_id and standby are set with it.
 	Follower bool `protobuf:"varint,8,opt,name=follower,proto3" json:"follower,omitempty"`
 	// The follower keeps the connection open, and sends an ordinary hello on it if it becomes the
-	// leader. The client must send nothing until then. Without it, the follower closes the connection.
+	// leader. The client must send nothing until then. Every follower sets it.
 	Standby bool `protobuf:"varint,9,opt,name=standby,proto3" json:"standby,omitempty"`
 	// The leader's Raft term. Of two leaders, the one with the higher term is the successor.
 	Term uint64 `protobuf:"varint,10,opt,name=term,proto3" json:"term,omitempty"`
@@ -7389,7 +7381,8 @@ type Hello struct {
 	// should wait until 40% of its lease is left. Those with the least time are then served first.
 	Crowded bool `protobuf:"varint,11,opt,name=crowded,proto3" json:"crowded,omitempty"`
 	// The cluster writes at least this Batch.version from now on, under any leader. A later hello
-	// reports a rise. 0 from a server that supports no version above 4.
+	// reports a rise. A client needs version 9. An upgraded cluster that is idle reports the rise
+	// only after the answers to its next entry.
 	BatchVersion  uint64 `protobuf:"varint,12,opt,name=batch_version,json=batchVersion,proto3" json:"batch_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7569,7 +7562,7 @@ func (x *BackupRequest) GetConfirm() bool {
 type BackupPart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	// Repeats that of the request. If it is 0, do not confirm: a server before 0.10 would send another backup.
+	// Repeats that of the request.
 	ConfirmationKey uint64 `protobuf:"varint,2,opt,name=confirmation_key,json=confirmationKey,proto3" json:"confirmation_key,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -7718,8 +7711,7 @@ func (*ChangeMembersRequest_Transfer) isChangeMembersRequest_Op() {}
 type RemoveMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The member that takes its place in the order that decides who votes; 0 = none. Servers up to
-	// version 0.4 ignore this.
+	// The member that takes its place in the order that decides who votes; 0 = none.
 	Successor     uint64 `protobuf:"varint,2,opt,name=successor,proto3" json:"successor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

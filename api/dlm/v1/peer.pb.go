@@ -273,7 +273,7 @@ type PeerProbe struct {
 	Repeated bool `protobuf:"varint,5,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	// The index and the term of the candidate's last entry, in a repeated probe. A witness with a newer
 	// log would win the election instead, so it pads its message too, and sends a copy with a detour to the
-	// leader and back. Absent up to release 0.7.
+	// leader and back.
 	CandidateLast uint64 `protobuf:"varint,6,opt,name=candidate_last,json=candidateLast,proto3" json:"candidate_last,omitempty"`
 	CandidateTerm uint64 `protobuf:"varint,7,opt,name=candidate_term,json=candidateTerm,proto3" json:"candidate_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -702,10 +702,9 @@ type PeerHistory struct {
 	Restarted bool `protobuf:"varint,3,opt,name=restarted,proto3" json:"restarted,omitempty"`
 	// The sender's wall clock, in milliseconds since 1970.
 	WallMillis int64 `protobuf:"varint,4,opt,name=wall_millis,json=wallMillis,proto3" json:"wall_millis,omitempty"`
-	// The CRC-32C of that batch's entry data. 0 = unknown: the sender has compacted the entry, or runs
-	// a release before 0.10.
+	// The CRC-32C of that batch's entry data. 0 = unknown: the sender has compacted the entry.
 	Checksum uint32 `protobuf:"varint,5,opt,name=checksum,proto3" json:"checksum,omitempty"`
-	// The sender's token counter after that batch. 0 before release 0.10.
+	// The sender's token counter after that batch.
 	LastToken     uint64 `protobuf:"varint,6,opt,name=last_token,json=lastToken,proto3" json:"last_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -865,10 +864,9 @@ type PeerReport struct {
 	// leader should do the same.
 	CooldownNanos uint64 `protobuf:"varint,12,opt,name=cooldown_nanos,json=cooldownNanos,proto3" json:"cooldown_nanos,omitempty"`
 	// From the leader only: the receiver responds, and has the log as it was a moment ago.
-	Healthy *bool `protobuf:"varint,13,opt,name=healthy,proto3,oneof" json:"healthy,omitempty"`
-	// Absent up to release 0.5.
-	Room *PeerRoom `protobuf:"bytes,14,opt,name=room,proto3" json:"room,omitempty"`
-	// Set while the sender downloads a snapshot. Absent up to release 0.7.
+	Healthy *bool     `protobuf:"varint,13,opt,name=healthy,proto3,oneof" json:"healthy,omitempty"`
+	Room    *PeerRoom `protobuf:"bytes,14,opt,name=room,proto3" json:"room,omitempty"`
+	// Set while the sender downloads a snapshot.
 	Download *DownloadProgress `protobuf:"bytes,15,opt,name=download,proto3" json:"download,omitempty"`
 	// See MemberInfo.compatible_with.
 	CompatibleWith string `protobuf:"bytes,16,opt,name=compatible_with,json=compatibleWith,proto3" json:"compatible_with,omitempty"`
@@ -1025,7 +1023,7 @@ type PeerRoom struct {
 	Inodes uint64                 `protobuf:"varint,2,opt,name=inodes,proto3" json:"inodes,omitempty"`
 	// The disk's level is above 0 for lack of inodes.
 	LacksInodes bool `protobuf:"varint,3,opt,name=lacks_inodes,json=lacksInodes,proto3" json:"lacks_inodes,omitempty"`
-	// What the member's data files take already. Releases up to 0.6 do not say.
+	// What the member's data files take already.
 	FileBytes     *uint64 `protobuf:"varint,4,opt,name=file_bytes,json=fileBytes,proto3,oneof" json:"file_bytes,omitempty"`
 	FileInodes    *uint64 `protobuf:"varint,5,opt,name=file_inodes,json=fileInodes,proto3,oneof" json:"file_inodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1565,8 +1563,8 @@ type PeerPiece struct {
 	Size uint64 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
 	// The bytes of each range in PeerPull.more.
 	More [][]byte `protobuf:"bytes,5,rep,name=more,proto3" json:"more,omitempty"`
-	// The source queues pulls, and knows their fields bytes and more. Release 0.2 does not: it
-	// drops a pull while it reads another.
+	// The source queues pulls, and knows their fields bytes and more. Always set, because release
+	// 0.11 reads it.
 	Pipelined     bool `protobuf:"varint,6,opt,name=pipelined,proto3" json:"pipelined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
