@@ -451,10 +451,10 @@ var rules = []rule{
 		ours: []string{api, "dlm/loadgen", "dlm/test/kit/rig"}, theirs: []string{"github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys/unix"},
 	},
 	{
-		pkg: "dlm/test/chaos/seen", why: "it is built within older releases too",
+		pkg: "dlm/test/chaos/seen", why: "it is built within the last release too",
 	},
 	{
-		pkg: "dlm/test/chaos/worker", why: "it is built within older releases too, so it uses only what these have",
+		pkg: "dlm/test/chaos/worker", why: "it is built within the last release too, so it uses only what that has",
 		ours: []string{"dlm/client", "dlm/test/chaos/seen"}, theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
@@ -520,7 +520,7 @@ var rules = []rule{
 		pkg: "dlm/test/compat", why: "this package is tests only",
 	},
 	{
-		pkg: "dlm/test/compat/record", why: "it is built from the sources of old releases: what it uses has to be in the oldest one",
+		pkg: "dlm/test/compat/record", why: "it is built within the release that it records",
 		ours: []string{api, stubs, "dlm/grpcserver"}, theirs: []string{protobuf, grpc, grpc + "/"},
 	},
 	{
