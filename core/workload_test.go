@@ -30,9 +30,9 @@ func TestWorkloadSyntax(t *testing.T) {
 	}
 	for _, text := range []string{"@oidc:ci:* read x", "@r = @oidc:ci:a"} {
 		for version := uint64(Version1); version <= NewestVersion; version++ {
-			table, problem := permission.ParseIn(version, text)
-			if accepted := problem == ""; accepted != (version >= Version7) || accepted && table.Since != Version7 {
-				t.Errorf("%q in version %d: %q, since %d", text, version, problem, table.Since)
+			_, problem := permission.ParseIn(version, text)
+			if accepted := problem == ""; accepted != (version >= Version7) {
+				t.Errorf("%q in version %d: %q", text, version, problem)
 			}
 		}
 	}

@@ -11,11 +11,9 @@ import (
 	"dlm/internal/acl"
 )
 
-// The batch versions that affect parsing; see core/version.go.
-const (
-	version4 = 4 // the wording of a problem is no longer hashed
-	version7 = 7 // adds workloads, dates of tokens and the pools permission
-)
+// version7 is the batch version that adds workloads, dates of tokens and the pools permission; see
+// core/version.go.
+const version7 = 7
 
 // Parse parses the text, or describes its first problem. It must accept whatever it has
 // ever accepted: snapshots and backups store the text, and it is parsed again when they are loaded.
@@ -108,30 +106,16 @@ func (p *permissionParser) parse(text string) (line int, problem string) {
 	return 0, ""
 }
 
-// supports reports whether syntax that a batch version has added may be used, and records its use.
-func (p *permissionParser) supports(version uint64) bool {
-	p.table.Since = max(p.table.Since, version)
-	return p.version >= version
-}
-
-func (p *permissionParser) verbNames() string {
-	if p.version < version7 {
-		return oldVerbNames
-	}
-	return VerbNames
-}
-
 func isRole(name string) bool { return strings.HasPrefix(name, "@") }
 
-// namesWorkload is false for a role, whatever its name: a stored text must keep its meaning. Before
-// Version4 it is always false, because the wording of a problem is hashed.
+// namesWorkload is false for a role, whatever its name: a stored text must keep its meaning.
 func (p *permissionParser) namesWorkload(name string) bool {
-	return acl.IsWorkload(name) && p.roles[name] == nil && p.version >= version4
+	return acl.IsWorkload(name) && p.roles[name] == nil
 }
 
 func (p *permissionParser) checkWorkload(pattern string) (problem string) {
-	if !p.supports(version7) {
-		return "the cluster does not support @oidc names until all members are upgraded"
+	if p.version < version7 {
+		return "this entry's version has no @oidc names"
 	}
 	if err := acl.CheckWorkloadPattern(pattern); err != nil {
 		return fmt.Sprintf("invalid workload %q: %v", pattern, err)
@@ -195,7 +179,7 @@ func (p *permissionParser) addStatement(l acl.Line) (problem string) {
 	line, words := l.Number, l.Words
 	who := words[0]
 	if len(words) == 1 {
-		return fmt.Sprintf("missing permission for %s: the permissions are %s", who, p.verbNames())
+		return fmt.Sprintf("missing permission for %s: the permissions are %s", who, VerbNames)
 	}
 	to, args := p.subject(who), words[2:]
 	switch words[1] {
@@ -220,15 +204,9 @@ func (p *permissionParser) parseRules(line int, who, verbList string, patterns [
 	}
 	for name := range strings.SplitSeq(verbList, ",") {
 		v, known := Verbs[name]
-		if v == Pools {
-			known = p.supports(version7)
-		}
-		if !known && v == Pools && p.version >= version4 {
-			return nil, "the cluster does not support the pools permission until all members are upgraded"
-		}
-		if !known {
+		if !known || v == Pools && p.version < version7 {
 			return nil, fmt.Sprintf("unknown permission %q: the permissions are %s, separated by commas without spaces",
-				name, p.verbNames())
+				name, VerbNames)
 		}
 		if v != Operate && len(patterns) == 0 {
 			return nil, fmt.Sprintf("missing names for '%s %s': list locks or files, or * for all", who, name)
@@ -306,6 +284,5 @@ func (p *permissionParser) expiryOf(l acl.Line) uint64 {
 	if expires.IsZero() {
 		return 0
 	}
-	p.table.Since = max(p.table.Since, version7)
 	return uint64(expires.Unix())
 }

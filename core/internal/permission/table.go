@@ -29,8 +29,6 @@ var Verbs = map[string]Verb{
 
 const (
 	VerbNames = "acquire, share, read, append, revoke, pools and operate"
-	// oldVerbNames are those before Version7. Messages that list them are hashed before Version4.
-	oldVerbNames = "acquire, share, read, append, revoke and operate"
 )
 
 func (v Verb) String() string {
@@ -68,7 +66,6 @@ type Table struct {
 	Restricts bool // there is a rule, so whatever no rule allows is denied
 	hasQuotas bool
 	Tokens    AccessTokens
-	Since     uint64 // the first batch version that understands the text, or 0 if all do
 
 	InvalidExpiry string // the problem of the first date that is ignored
 }
