@@ -66,7 +66,6 @@ type Frontend struct {
 	host Host
 
 	requests requestTable
-	denials  denialQueue
 	queued   queuedTable
 	conns    connTable
 	reads    readQueue
@@ -86,7 +85,6 @@ func New(cfg Config, table *core.Core, host Host) *Frontend {
 // leader proposed.
 type Proposal struct {
 	requests []*pending
-	denials  int // how many get the batch's stamp
 }
 
 // HasBulk reports whether the batch has a large request. Large requests come last in a batch.
@@ -96,18 +94,12 @@ func (p Proposal) HasBulk() bool {
 
 // BatchDue reports whether the waiting requests are worth a log entry.
 func (f *Frontend) BatchDue(now time.Duration) bool {
-	if since, ok := f.denials.waitingSince(); ok && now >= since+f.cfg.KeepAliveDelay {
-		return true
-	}
 	return f.requests.ready(now, f.cfg.KeepAliveDelay, f.host.BulkWindow())
 }
 
-// KeepAlivesDue returns when a batch is due, if only keep-alives and denials are waiting.
+// KeepAlivesDue returns when a batch is due, if only keep-alives are waiting.
 func (f *Frontend) KeepAlivesDue() (at time.Duration, ok bool) {
 	since, ok := f.requests.keepAlivesSince()
-	if denied, waits := f.denials.waitingSince(); waits && (!ok || denied < since) {
-		since, ok = denied, true
-	}
 	return since + f.cfg.KeepAliveDelay, ok
 }
 
@@ -125,7 +117,7 @@ func (f *Frontend) TakeBatch(batch *dlmv1.Batch) Proposal {
 			batch.Callers[i] = p.principal
 		}
 	}
-	return Proposal{asked, f.denials.propose()}
+	return Proposal{asked}
 }
 
 // ConfirmReads takes Raft's response to Host.ReadIndex.
@@ -142,7 +134,6 @@ func (f *Frontend) QueueBackup(id uint64) {
 func (f *Frontend) RefuseAll(reason dlmv1.Reason, detail string) {
 	f.queued.refuseAll(f, reason, detail)
 	f.requests.refuseAll(f, reason, detail)
-	f.denials.refuseAll(f, reason, detail)
 	f.reads.refuseAll(f, reason, detail)
 }
 

@@ -263,7 +263,7 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 	}
 	if a := f.core.Screen(by, r); a != nil {
 		f.conns.tokens.note(by, a.GetReason(), a.GetDetail())
-		f.answerScreened(now, id, r, a)
+		f.conns.answer(id, a)
 		return
 	}
 	f.noteAccepted(id, by, r)

@@ -30,7 +30,6 @@ func (f *Frontend) Route(asked Proposal, out core.Output) {
 	for _, m := range out.Notices {
 		f.routeNotice(m)
 	}
-	f.sendDenials(asked.denials)
 	f.noteChanges(out.Events)
 }
 

@@ -79,8 +79,10 @@ func (c *stampChecker) checkAnswer(a *dlmv1.Answer) {
 	if a.GetStamp() != stamp {
 		c.Fail("G2", "an answer lacks the committed stamp %d of position %d: %v", stamp, a.GetIndex(), a)
 	}
-	// Go clients up to release 0.7 also take samples from failures, unless those end their instance.
-	if index == 0 || a.GetReason() == dlmv1.Reason_REASON_INSTANCE_FENCED {
+	// These two failures need no log entry, so they may have the stamp of an earlier one. No failure is
+	// a clock sample.
+	unlogged := a.GetReason() == dlmv1.Reason_REASON_INSTANCE_FENCED || a.GetReason() == dlmv1.Reason_REASON_DENIED
+	if index == 0 || unlogged {
 		return
 	}
 	sent := c.firstSent[messageOf(a.GetSession(), a.GetSequence(), string(a.GetKey()))]
