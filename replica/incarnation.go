@@ -89,8 +89,7 @@ func (n *Node) initIncarnation(rec *wal.Recovered) error {
 }
 
 // joiningMember returns the server in a request to join, with its incarnation number. The number
-// travels outside the member record, because a leader of an older release would log the record with
-// a field that it does not know.
+// travels outside the member record, as in every other message.
 func joiningMember(from uint64, p *dlmv1.PeerMessage) *dlmv1.Member {
 	m := p.GetJoin().GetMember()
 	if m != nil && m.GetId() == from {

@@ -113,7 +113,7 @@ func (m *member) settle() {
 		if m.err = e.Err; errors.Is(m.err, replica.ErrRemoved) || errors.Is(m.err, replica.ErrDiverged) || errors.Is(m.err, simdisk.ErrStopped) {
 			return
 		}
-		if errors.Is(m.err, replica.ErrRolledBack) {
+		if errors.Is(m.err, replica.ErrRolledBack) || errors.Is(m.err, replica.ErrOldCluster) {
 			return
 		}
 		m.ok(e.Err)

@@ -49,8 +49,7 @@ func (r roster) hasFinalRole(applied uint64) bool {
 	if isJoint(conf) {
 		return false // a spare may be taking the place of the voter that this member replaces
 	}
-	// A learner at a voter's address is that voter's replacement, and will be promoted. It checks this
-	// itself, because the reports of an older leader (release 0.2) lack promotion_pending.
+	// A learner at a voter's address is that voter's replacement, and will be promoted.
 	address := r.own.GetAddress()
 	sameAddress := func(id uint64) bool { return r.record(id).GetAddress() == address }
 	replaces := address != "" && slices.ContainsFunc(conf.GetVoters(), sameAddress)

@@ -114,13 +114,6 @@ func TestFailoverLeavesNoGapInTokens(t *testing.T) {
 	}
 }
 
-// Members of release 0.3 would stop at the field.
-func TestNoTokenFloorInVersion3(t *testing.T) {
-	if _, token := newDatedGroup(t, 3, core.Version3).grant(); token != 1 {
-		t.Errorf("the first token is %d", token)
-	}
-}
-
 // revertWithNewerCopy rolls back all three members. Members 2 and 3 then grant some locks, and
 // member 1, whose copy has more entries and perhaps a later term, is still down. Its ID gives it
 // the first turn in an election.
