@@ -89,15 +89,25 @@ func (w *World) goesAway(limit time.Duration, problem func() string) bool {
 // time stands still in an outage, so such a session would otherwise live on, and be granted locks.
 //
 // A client that awaits a hello cannot tell a busy server from one that has lost power. It waits until
-// TCP ends the connection, so the time counts from then, and from the end of any guarded work.
+// TCP ends the connection, so the time counts from then, and from the end of any guarded work. It also
+// counts from a server's last start: one that finds injected corruption stops even after the faults.
 func (w *World) awaitAbandonedSessions() {
 	c := w.cluster
 	c.Await(24*time.Hour, func() bool { return !w.checks.CloseAwaitsGuard() })
-	for client := range c.Clients {
-		c.Net.KeepAlive(client)
-	}
-	if limit := 2*(c.Config.AttemptTimeout+c.Config.BackoffMax) + healthySlack; !w.goesAway(limit, w.checks.AbandonedSession) {
-		c.Fail("G8", "an abandoned session is not closed: %s", w.checks.AbandonedSession())
+	limit := 2*(c.Config.AttemptTimeout+c.Config.BackoffMax) + healthySlack
+	for stops := w.faults.MostCorruptions() * len(c.Servers); ; stops-- {
+		c.Await(w.leaderLimit(), c.AllUp)
+		began := c.Now()
+		for client := range c.Clients {
+			c.Net.KeepAlive(client)
+		}
+		if w.goesAway(limit, w.checks.AbandonedSession) {
+			return
+		}
+		if stopped := !c.AllUp() || c.DisturbedUntil() > began; !stopped || stops == 0 {
+			c.Fail("G8", "an abandoned session is not closed: %s", w.checks.AbandonedSession())
+			return
+		}
 	}
 }
 
