@@ -15,8 +15,10 @@ import (
 	"dlm/netsim"
 	"dlm/sim"
 	"dlm/sim/explain"
+	"dlm/sim/internal/fault"
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	"dlm/sim/spec"
 	_ "dlm/test/kit/seeded"
 )
 
@@ -70,7 +72,7 @@ func (d drawn) Tail(low, high time.Duration) time.Duration {
 }
 
 // Times lets a list shrink to empty, below the minimum length that seeds use.
-func (d drawn) Times(_, most int, draw func(plan.Chooser)) {
+func (d drawn) Times(_, most int, draw func(spec.Chooser)) {
 	element := rapid.Custom(func(t *rapid.T) struct{} {
 		draw(drawn{t})
 		return struct{}{}
@@ -84,7 +86,7 @@ type drawnPlan struct{ plan.Plan }
 func (p drawnPlan) GoString() string { return run.Size(p.Plan) }
 
 var plans = rapid.Custom(func(t *rapid.T) drawnPlan {
-	p := plan.Draw(func(uint64) plan.Chooser { return drawn{t} })
+	p := plan.Draw(func(uint64) spec.Chooser { return drawn{t} })
 	p.Seed = rapid.Uint64().Draw(t, "seed")
 	return drawnPlan{p}
 })
@@ -154,8 +156,8 @@ func TestDrawnPlansShrink(t *testing.T) {
 	set(t, "rapid.checks", "2000")    // it ends with the first that fails, of some fifty
 	set(t, "rapid.shrinktime", "30m") // a slow machine shrinks as far as a fast one
 	setUnlessGiven(t, "rapid.nofailfile", "true")
-	hasFault := func(p plan.Plan, kind plan.FaultKind) bool {
-		return slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return f.Kind == kind })
+	hasFault := func(p plan.Plan, kind spec.FaultKind) bool {
+		return slices.ContainsFunc(p.Faults, func(f spec.Fault) bool { return f.Kind == kind })
 	}
 	large := 0
 	for i := range 50 {
@@ -191,16 +193,16 @@ func TestDrawnPlansShrink(t *testing.T) {
 
 // shrinkPlanted returns the smallest plan in which rapid finds a bug that needs a crash, a partition,
 // packet loss and a held lock.
-func shrinkPlanted(t *testing.T, hasFault func(plan.Plan, plan.FaultKind) bool) (last plan.Plan) {
+func shrinkPlanted(t *testing.T, hasFault func(plan.Plan, spec.FaultKind) bool) (last plan.Plan) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		rapid.Check(quiet{t}, func(rt *rapid.T) {
 			p := plans.Draw(rt, "plan").Plan
-			holds := slices.ContainsFunc(p.Actors, func(a plan.Actor) bool {
-				return slices.ContainsFunc(a.Ops, func(o plan.Op) bool { return o.Kind == plan.OpLock && o.Hold > 0 })
+			holds := slices.ContainsFunc(p.Actors, func(a spec.Actor) bool {
+				return slices.ContainsFunc(a.Ops, func(o spec.Op) bool { return o.Kind == spec.OpLock && o.Hold > 0 })
 			})
-			if holds && hasFault(p, plan.FaultServerCrash) && hasFault(p, plan.FaultCut) && p.Config.Net.DropPPM > 0 {
+			if holds && hasFault(p, fault.ServerCrash) && hasFault(p, fault.Cut) && p.Config.Net.DropPPM > 0 {
 				last = p
 				rt.Fatalf("planted")
 			}

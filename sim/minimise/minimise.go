@@ -9,6 +9,7 @@ import (
 	"dlm/sim"
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	"dlm/sim/spec"
 )
 
 // DefaultRuns is the budget if Options.Runs is 0. Most failures need a few hundred runs, and those
@@ -157,7 +158,7 @@ func (m *minimiser) recordOther(p plan.Plan, f *sim.Failure) {
 func (m *minimiser) dropLate() {
 	at := m.failure.At
 	m.try(func(p *plan.Plan) {
-		p.Faults = slices.DeleteFunc(p.Faults, func(f plan.Fault) bool { return f.At > at })
+		p.Faults = slices.DeleteFunc(p.Faults, func(f spec.Fault) bool { return f.At > at })
 	})
 	if at < m.plan.Config.Faulty {
 		m.try(func(p *plan.Plan) { p.Config.Faulty = at + 1 })
@@ -172,12 +173,12 @@ func (m *minimiser) dropKinds() {
 	if !noRates(m.plan.Config.Net) {
 		m.try(func(p *plan.Plan) { setHits(p, nil) })
 	}
-	tried := map[plan.FaultKind]bool{}
+	tried := map[spec.FaultKind]bool{}
 	for _, f := range slices.Clone(m.plan.Faults) {
 		if !tried[f.Kind] {
 			tried[f.Kind] = true
 			m.try(func(p *plan.Plan) {
-				p.Faults = slices.DeleteFunc(p.Faults, func(o plan.Fault) bool { return o.Kind == f.Kind })
+				p.Faults = slices.DeleteFunc(p.Faults, func(o spec.Fault) bool { return o.Kind == f.Kind })
 			})
 		}
 	}
@@ -201,7 +202,7 @@ func (m *minimiser) reduceLists() {
 		}
 	}
 	m.reduce(len(ops), func(p *plan.Plan, keep []int) {
-		kept := make([][]plan.Op, len(p.Actors))
+		kept := make([][]spec.Op, len(p.Actors))
 		for _, at := range pick(ops, keep) {
 			kept[at.actor] = append(kept[at.actor], p.Actors[at.actor].Ops[at.op])
 		}

@@ -8,18 +8,20 @@ import (
 
 	"dlm/netsim"
 	"dlm/sim"
+	"dlm/sim/internal/fault"
 	"dlm/sim/plan"
 	"dlm/sim/run"
+	"dlm/sim/spec"
 )
 
 // hasFault and hasOp report whether a plan contains the given kind.
-func hasFault(p plan.Plan, kind plan.FaultKind) bool {
-	return slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return f.Kind == kind })
+func hasFault(p plan.Plan, kind spec.FaultKind) bool {
+	return slices.ContainsFunc(p.Faults, func(f spec.Fault) bool { return f.Kind == kind })
 }
 
-func hasOp(p plan.Plan, kind plan.OpKind) bool {
-	return slices.ContainsFunc(p.Actors, func(a plan.Actor) bool {
-		return slices.ContainsFunc(a.Ops, func(o plan.Op) bool { return o.Kind == kind })
+func hasOp(p plan.Plan, kind spec.OpKind) bool {
+	return slices.ContainsFunc(p.Actors, func(a spec.Actor) bool {
+		return slices.ContainsFunc(a.Ops, func(o spec.Op) bool { return o.Kind == kind })
 	})
 }
 
@@ -57,11 +59,11 @@ func TestResultIsMinimal(t *testing.T) {
 	matters := func(p plan.Plan) bool {
 		crashes := 0
 		for _, f := range p.Faults {
-			if f.Kind == plan.FaultServerCrash && f.Power {
+			if f.Kind == fault.ServerCrash && f.Power {
 				crashes++
 			}
 		}
-		return crashes >= 2 && hasFault(p, plan.FaultClientStall) && hasOp(p, plan.OpRevoke) && p.Config.Net.DropPPM > 0
+		return crashes >= 2 && hasFault(p, fault.ClientStall) && hasOp(p, spec.OpRevoke) && p.Config.Net.DropPPM > 0
 	}
 	p := large(t, func(p plan.Plan) bool { return matters(p) && len(p.Faults) >= 12 && operations(p) >= 40 })
 	out, err := Minimise(p, Options{Run: breaks("G1", matters)})

@@ -5,10 +5,11 @@ import (
 	"time"
 
 	"dlm/netsim"
+	"dlm/sim/spec"
 )
 
 // abandonCalls has callers give up at any point, and go on with their holds and sessions.
-func abandonCalls(r Chooser, p *Plan) {
+func abandonCalls(r spec.Chooser, p *Plan) {
 	net := &p.Config.Net
 	net.InOrder = false
 	net.SlowPPM, net.SlowMax = 150_000, time.Second
@@ -21,15 +22,15 @@ func abandonCalls(r Chooser, p *Plan) {
 
 	// A waiting acquire keeps the session's watermark below all that is abandoned meanwhile.
 	const ttl = 4 * time.Second
-	blocker := Op{Kind: OpLock, Lock: "lock-busy", Wait: -1, Hold: p.Config.Faulty}
-	waiter := Op{Kind: OpLock, Lock: blocker.Lock, Wait: 3 * time.Second, Async: true}
-	p.Actors = append(p.Actors, Actor{TTL: ttl, Ops: []Op{blocker}})
+	blocker := spec.Op{Kind: spec.OpLock, Lock: "lock-busy", Wait: -1, Hold: p.Config.Faulty}
+	waiter := spec.Op{Kind: spec.OpLock, Lock: blocker.Lock, Wait: 3 * time.Second, Async: true}
+	p.Actors = append(p.Actors, spec.Actor{TTL: ttl, Ops: []spec.Op{blocker}})
 	for client := range p.Config.Clients {
-		worker := Actor{Client: client, Start: 200 * time.Millisecond, TTL: ttl, GiveUp: patience}
+		worker := spec.Actor{Client: client, Start: 200 * time.Millisecond, TTL: ttl, GiveUp: patience}
 		name := "work-" + strconv.Itoa(client)
-		r.Times(2, 4, func(r Chooser) {
-			work := Op{
-				Kind: OpLock, Lock: "lock-" + name, File: "file-" + name, Wait: -1, Bytes: 20,
+		r.Times(2, 4, func(r spec.Chooser) {
+			work := spec.Op{
+				Kind: spec.OpLock, Lock: "lock-" + name, File: "file-" + name, Wait: -1, Bytes: 20,
 				Hold: r.Between(20*time.Millisecond, 300*time.Millisecond), Steps: 5 + r.IntN(5),
 				Delete: r.Chance(500_000), NewLimit: netsim.Pick(r, 0, time.Second, 2*time.Second),
 			}

@@ -5,6 +5,7 @@ import (
 
 	"dlm/netsim"
 	"dlm/sim/internal/fault"
+	"dlm/sim/spec"
 )
 
 // Each of these seeds starts a range of a billion seeds with one kind of cluster. All other seeds
@@ -77,7 +78,7 @@ func GroupOf(seed uint64) (several, changing bool) {
 
 // drawCluster turns a plan for one server into a plan for a cluster. It spreads the faults over the
 // members, and adds faults on the links between them.
-func drawCluster(r Chooser, p *Plan, servers int) {
+func drawCluster(r spec.Chooser, p *Plan, servers int) {
 	c := &p.Config
 	c.Servers = servers
 	c.Addresses = netsim.Pick(r, 0, 0, 1, 2)
@@ -85,12 +86,12 @@ func drawCluster(r Chooser, p *Plan, servers int) {
 	for i := range p.Faults {
 		p.Faults[i].Member = drawMember(r, servers)
 	}
-	for _, kind := range []FaultKind{FaultPeersCut, FaultPeersClog} {
+	for _, kind := range []spec.FaultKind{fault.PeersCut, fault.PeersClog} {
 		if !r.Chance(500_000) {
 			continue
 		}
-		r.Times(1, 6, func(r Chooser) {
-			p.Faults = append(p.Faults, Fault{
+		r.Times(1, 6, func(r spec.Chooser) {
+			p.Faults = append(p.Faults, spec.Fault{
 				At: r.Between(0, c.Faulty), Kind: kind, Member: drawMember(r, servers), Others: r.IntN(1 << servers),
 				For: r.Tail(10*time.Millisecond, 6*time.Second), Toward: fault.DrawDirection(r),
 			})
@@ -110,16 +111,16 @@ func drawCluster(r Chooser, p *Plan, servers int) {
 	}
 }
 
-func drawMember(r Chooser, servers int) int {
+func drawMember(r spec.Chooser, servers int) int {
 	if r.Chance(400_000) {
-		return TheLeader
+		return spec.TheLeader
 	}
 	return r.IntN(servers)
 }
 
 // drawPeers draws the network between servers. They share a data center, so it is more reliable than
 // the clients' network.
-func drawPeers(r Chooser) netsim.Faults {
+func drawPeers(r spec.Chooser) netsim.Faults {
 	some := func(most int) int {
 		if r.Chance(500_000) {
 			return 0
@@ -136,10 +137,10 @@ func drawPeers(r Chooser) netsim.Faults {
 }
 
 // killLeaders repeatedly crashes the current leader.
-func killLeaders(r Chooser, p *Plan) {
+func killLeaders(r spec.Chooser, p *Plan) {
 	at := r.Between(time.Second, 4*time.Second)
-	r.Times(2, 8, func(r Chooser) {
-		f := Fault{At: at, Kind: FaultServerCrash, Member: TheLeader, Operations: r.IntN(8)}
+	r.Times(2, 8, func(r spec.Chooser) {
+		f := spec.Fault{At: at, Kind: fault.ServerCrash, Member: spec.TheLeader, Operations: r.IntN(8)}
 		fault.DrawCrash(r, &p.Config, &f)
 		p.Faults = append(p.Faults, f)
 		at += r.Between(300*time.Millisecond, 3*time.Second)
@@ -149,34 +150,34 @@ func killLeaders(r Chooser, p *Plan) {
 // deposeLeaders repeatedly partitions the leader from its peers but not from its clients, while many
 // clients read and acquire one lock. For a moment two servers act as leader, and the deposed one must
 // not serve stale reads.
-func deposeLeaders(r Chooser, p *Plan) {
+func deposeLeaders(r spec.Chooser, p *Plan) {
 	c := &p.Config
 	c.Clients, c.Addresses = max(c.Clients, 4), 0
 	c.Net.DropPPM, c.Net.SlowPPM, c.Net.ResetPPM, c.Net.DialFailPPM = 0, 0, 0, 0
 	c.Peers.DropPPM, c.Peers.SlowPPM = 0, 0
 	for at := r.Between(time.Second, 2*time.Second); at < c.Faulty; at += r.Between(3*time.Second, 5*time.Second) {
-		p.Faults = append(p.Faults, Fault{
-			At: at, Kind: FaultPeersCut, Member: TheLeader, For: r.Between(time.Second, 3*time.Second),
-			Toward: TowardBoth,
+		p.Faults = append(p.Faults, spec.Fault{
+			At: at, Kind: fault.PeersCut, Member: spec.TheLeader, For: r.Between(time.Second, 3*time.Second),
+			Toward: spec.TowardBoth,
 		})
 		if r.Chance(300_000) { // between a read and its answer
-			p.Faults = append(p.Faults, Fault{
-				At: at - 500*time.Millisecond, Kind: FaultServerStall, Member: TheLeader, Mid: true,
+			p.Faults = append(p.Faults, spec.Fault{
+				At: at - 500*time.Millisecond, Kind: fault.ServerStall, Member: spec.TheLeader, Mid: true,
 				For: r.Between(time.Second, 2*time.Second),
 			})
 		}
 	}
 	for client := range c.Clients {
-		a := Actor{Client: client, TTL: r.Between(4*time.Second, 8*time.Second)}
-		r.Times(100, 200, func(r Chooser) {
-			op := Op{
-				Kind: OpRead, Lock: "lock-0", File: "file-0",
+		a := spec.Actor{Client: client, TTL: r.Between(4*time.Second, 8*time.Second)}
+		r.Times(100, 200, func(r spec.Chooser) {
+			op := spec.Op{
+				Kind: spec.OpRead, Lock: "lock-0", File: "file-0",
 				Think: r.Between(time.Millisecond, 100*time.Millisecond), Which: r.Uint64() >> 1,
 				Deadline: time.Second,
 			}
 			if client%2 == 0 {
-				op = Op{
-					Kind: OpLock, Lock: "lock-0", File: "file-0", Think: op.Think, Wait: -1,
+				op = spec.Op{
+					Kind: spec.OpLock, Lock: "lock-0", File: "file-0", Think: op.Think, Wait: -1,
 					Deadline: 2 * time.Second, Steps: 1, Bytes: 10,
 				}
 			}
@@ -191,7 +192,7 @@ const minCalmKills = 4 * time.Second
 
 // killInCalm crashes leaders after all other faults have healed. Sessions whose TTL outlasts an
 // election must survive.
-func killInCalm(r Chooser, p *Plan) {
+func killInCalm(r spec.Chooser, p *Plan) {
 	p.Config.CalmKills, p.Config.CalmResets = r.Between(minCalmKills, 2*minCalmKills), 0
 	for i := range p.Actors {
 		p.Actors[i].TTL = r.Between(6*time.Second, 10*time.Second)
@@ -199,11 +200,11 @@ func killInCalm(r Chooser, p *Plan) {
 }
 
 // flapMember repeatedly partitions one server from its peers and reconnects it.
-func flapMember(r Chooser, p *Plan) {
+func flapMember(r spec.Chooser, p *Plan) {
 	at, member := r.Between(time.Second, 4*time.Second), r.IntN(p.Config.Servers)
-	r.Times(5, 20, func(r Chooser) {
+	r.Times(5, 20, func(r spec.Chooser) {
 		away := r.Between(50*time.Millisecond, 2*time.Second)
-		p.Faults = append(p.Faults, Fault{At: at, Kind: FaultPeersCut, Member: member, For: away, Toward: TowardBoth})
+		p.Faults = append(p.Faults, spec.Fault{At: at, Kind: fault.PeersCut, Member: member, For: away, Toward: spec.TowardBoth})
 		at += away + r.Between(0, 500*time.Millisecond)
 	})
 }

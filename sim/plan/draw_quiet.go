@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"dlm/netsim"
+	"dlm/sim/internal/fault"
+	"dlm/sim/spec"
 )
 
 // quietShare returns how many plans in a million are quiet. Clusters have more quiet scenarios.
-func quietShare(c *Config) int {
+func quietShare(c *spec.Config) int {
 	if c.Members() > 1 {
 		return 90_000
 	}
@@ -17,7 +19,7 @@ func quietShare(c *Config) int {
 
 // drawQuiet replaces a plan with one in which only one kind of thing goes wrong (Config.Quiet).
 // Among other faults, no checker could say how long something may take, or that it must succeed.
-func drawQuiet(r Chooser, p *Plan) {
+func drawQuiet(r spec.Chooser, p *Plan) {
 	*p = healthyPlan(p.Config)
 	p.Config.Quiet = true
 	if p.Config.Members() == 1 {
@@ -28,9 +30,9 @@ func drawQuiet(r Chooser, p *Plan) {
 }
 
 // healthyPlan returns a plan for the same servers that has no workload and no faults.
-func healthyPlan(old Config) Plan {
+func healthyPlan(old spec.Config) Plan {
 	healthy := netsim.Faults{DelayMin: 20 * time.Microsecond, DelayMax: time.Millisecond, InOrder: true}
-	c := Config{
+	c := spec.Config{
 		Servers: old.Servers, Clients: 2, DriftPPM: old.DriftPPM, Uptime: old.Uptime, CompareEvery: time.Hour,
 		Net: healthy, DiskMin: old.DiskMin, DiskMax: old.DiskMax, Interleave: old.Interleave, GapMax: time.Millisecond,
 		SegmentBytes: 64 << 10, SnapshotBytes: 16 << 10, EntryBytes: 1 << 20, ReserveBytes: 128 << 10,
@@ -44,20 +46,20 @@ func healthyPlan(old Config) Plan {
 
 // deleteOnFullDisk fills one disk or all of them up to the reserve, and deletes a file before or
 // after that.
-func deleteOnFullDisk(r Chooser, p *Plan) {
+func deleteOnFullDisk(r spec.Chooser, p *Plan) {
 	c := &p.Config
 	c.Faulty, c.SnapshotBytes = 18*time.Second, 1<<20
-	op := Op{Kind: OpLock, Lock: "lock-0", File: "file-0", Wait: -1, Steps: 1, Bytes: 1 + r.IntN(20_000)}
-	remove := Op{
-		Kind: OpLock, Lock: op.Lock, File: op.File, Wait: -1, Steps: 1, Delete: true,
+	op := spec.Op{Kind: spec.OpLock, Lock: "lock-0", File: "file-0", Wait: -1, Steps: 1, Bytes: 1 + r.IntN(20_000)}
+	remove := spec.Op{
+		Kind: spec.OpLock, Lock: op.Lock, File: op.File, Wait: -1, Steps: 1, Delete: true,
 		Think: r.Between(0, 8*time.Second),
 	}
-	p.Actors = []Actor{{TTL: 3 * time.Second, Ops: []Op{op, remove}}}
+	p.Actors = []spec.Actor{{TTL: 3 * time.Second, Ops: []spec.Op{op, remove}}}
 	all, one := r.Chance(500_000), r.IntN(c.Members())
 	for member := range c.Members() {
 		if all || member == one {
-			p.Faults = append(p.Faults, Fault{
-				At: 3 * time.Second, Kind: FaultFull, Member: member, Client: -1, For: c.Faulty,
+			p.Faults = append(p.Faults, spec.Fault{
+				At: 3 * time.Second, Kind: fault.Full, Member: member, Client: -1, For: c.Faulty,
 				Free: 100 << 10, Which: 1,
 			})
 		}
@@ -66,20 +68,20 @@ func deleteOnFullDisk(r Chooser, p *Plan) {
 
 // idleLease crashes a holder that has a long lease, so that nothing is logged, and then changes the
 // leader several times.
-func idleLease(r Chooser, p *Plan) {
-	p.Actors = []Actor{
+func idleLease(r spec.Chooser, p *Plan) {
+	p.Actors = []spec.Actor{
 		{
 			TTL: 50 * time.Second,
-			Ops: []Op{{Kind: OpLock, Lock: "lock-0", File: "file-0", Wait: -1, Steps: 1, Bytes: 10, Forget: true}},
+			Ops: []spec.Op{{Kind: spec.OpLock, Lock: "lock-0", File: "file-0", Wait: -1, Steps: 1, Bytes: 10, Forget: true}},
 		},
 	}
 	at := 4 * time.Second
-	p.Faults = []Fault{{At: at, Kind: FaultClientCrash, For: time.Hour}}
-	r.Times(2, 4, func(r Chooser) {
+	p.Faults = []spec.Fault{{At: at, Kind: fault.ClientCrash, For: time.Hour}}
+	r.Times(2, 4, func(r spec.Chooser) {
 		at += r.Between(6*time.Second, 12*time.Second)
-		f := Fault{At: at, Kind: FaultServerStop, Member: TheLeader, Client: -1, For: 5 * time.Second}
+		f := spec.Fault{At: at, Kind: fault.ServerStop, Member: spec.TheLeader, Client: -1, For: 5 * time.Second}
 		if r.Chance(500_000) {
-			f.Kind, f.For, f.Power = FaultServerCrash, 0, r.Chance(500_000)
+			f.Kind, f.For, f.Power = fault.ServerCrash, 0, r.Chance(500_000)
 		}
 		p.Faults = append(p.Faults, f)
 	})
@@ -87,22 +89,22 @@ func idleLease(r Chooser, p *Plan) {
 }
 
 // missManyFiles keeps a distant member down while many small files are created.
-func missManyFiles(r Chooser, p *Plan) {
+func missManyFiles(r spec.Chooser, p *Plan) {
 	c := &p.Config
 	delay := r.Between(8*time.Millisecond, 15*time.Millisecond)
 	c.Peers.DelayMin, c.Peers.DelayMax = delay, delay
 	c.Faulty, c.OpenFiles = 16*time.Second, netsim.Pick(r, 0, 4)
-	p.Faults = []Fault{
+	p.Faults = []spec.Fault{
 		{
-			At: 100 * time.Millisecond, Kind: FaultServerCrash, Member: r.IntN(c.Servers), Client: -1,
+			At: 100 * time.Millisecond, Kind: fault.ServerCrash, Member: r.IntN(c.Servers), Client: -1,
 			Down: 9 * time.Second,
 		},
 	}
 	for i := range 4 {
-		a := Actor{Client: i % c.Clients}
-		r.Times(30, 40, func(r Chooser) {
-			a.Ops = append(a.Ops, Op{
-				Kind: OpLock, Lock: "lock-" + strconv.Itoa(i), File: "file-" + strconv.Itoa(i+4*len(a.Ops)),
+		a := spec.Actor{Client: i % c.Clients}
+		r.Times(30, 40, func(r spec.Chooser) {
+			a.Ops = append(a.Ops, spec.Op{
+				Kind: spec.OpLock, Lock: "lock-" + strconv.Itoa(i), File: "file-" + strconv.Itoa(i+4*len(a.Ops)),
 				Wait: -1, Steps: 1, Bytes: 1 + r.IntN(netsim.Pick(r, 100, 100, 100, 20_000)),
 			})
 		})
@@ -111,43 +113,43 @@ func missManyFiles(r Chooser, p *Plan) {
 }
 
 // corruptBlocks writes files, and later corrupts them while they are read and backed up.
-func corruptBlocks(r Chooser, p *Plan) {
+func corruptBlocks(r spec.Chooser, p *Plan) {
 	c := &p.Config
 	c.Faulty, c.SnapshotBytes = 12*time.Second, 4<<10
-	writer := Actor{}
-	r.Times(3, 8, func(r Chooser) {
+	writer := spec.Actor{}
+	r.Times(3, 8, func(r spec.Chooser) {
 		n := strconv.Itoa(r.IntN(2))
-		writer.Ops = append(writer.Ops, Op{
-			Kind: OpLock, Lock: "lock-" + n, File: "file-" + n, Wait: -1, Steps: 1, Bytes: 1 + r.IntN(10_000),
+		writer.Ops = append(writer.Ops, spec.Op{
+			Kind: spec.OpLock, Lock: "lock-" + n, File: "file-" + n, Wait: -1, Steps: 1, Bytes: 1 + r.IntN(10_000),
 		})
 	})
 	for range 8 { // entries for the snapshot that syncs the files
-		writer.Ops = append(writer.Ops, Op{Kind: OpLock, Lock: "lock-0", Wait: -1})
+		writer.Ops = append(writer.Ops, spec.Op{Kind: spec.OpLock, Lock: "lock-0", Wait: -1})
 	}
-	p.Actors = []Actor{writer}
+	p.Actors = []spec.Actor{writer}
 	rotFiles(r, p, 5*time.Second)
 }
 
 // rotFiles corrupts blocks and checksums of data files from the given time on, mostly on the leader.
 // It adds reads and backups that run into the corruption.
-func rotFiles(r Chooser, p *Plan, from time.Duration) {
+func rotFiles(r spec.Chooser, p *Plan, from time.Duration) {
 	c := &p.Config
-	r.Times(3, 10, func(r Chooser) {
+	r.Times(3, 10, func(r spec.Chooser) {
 		at := r.Between(from, c.Faulty)
-		p.Faults = append(p.Faults, Fault{
-			At: at, Kind: FaultRot, Member: netsim.Pick(r, TheLeader, TheLeader, r.IntN(c.Servers)), Client: -1,
-			Place: netsim.Pick(r, PlaceBlock, PlaceBlock, PlaceChecksum), Which: r.Uint64() >> 1,
+		p.Faults = append(p.Faults, spec.Fault{
+			At: at, Kind: fault.Rot, Member: netsim.Pick(r, spec.TheLeader, spec.TheLeader, r.IntN(c.Servers)), Client: -1,
+			Place: netsim.Pick(r, spec.PlaceBlock, spec.PlaceBlock, spec.PlaceChecksum), Which: r.Uint64() >> 1,
 		})
 		if r.Chance(500_000) {
-			p.Faults = append(p.Faults, Fault{
-				At: at + r.Tail(0, time.Second), Kind: FaultBackup, Member: TheLeader, Client: -1,
+			p.Faults = append(p.Faults, spec.Fault{
+				At: at + r.Tail(0, time.Second), Kind: fault.Backup, Member: spec.TheLeader, Client: -1,
 			})
 		}
 	})
-	reader := Actor{Client: r.IntN(c.Clients), Start: from}
-	r.Times(20, 40, func(r Chooser) {
-		reader.Ops = append(reader.Ops, Op{
-			Kind: OpRead, File: "file-" + strconv.Itoa(r.IntN(2)), Think: r.Between(0, (c.Faulty-from)/15),
+	reader := spec.Actor{Client: r.IntN(c.Clients), Start: from}
+	r.Times(20, 40, func(r spec.Chooser) {
+		reader.Ops = append(reader.Ops, spec.Op{
+			Kind: spec.OpRead, File: "file-" + strconv.Itoa(r.IntN(2)), Think: r.Between(0, (c.Faulty-from)/15),
 			Deadline: 5 * time.Second,
 			Which:    r.Uint64()>>4<<3 | 5, // a read of a file
 		})

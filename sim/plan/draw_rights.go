@@ -4,37 +4,39 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"dlm/sim/spec"
 )
 
 // changeRights has clients change the permissions while affected requests are in flight. The client
 // that sets them usually keeps its permission to do so; all other permissions are random.
-func changeRights(r Chooser, p *Plan) {
+func changeRights(r spec.Chooser, p *Plan) {
 	if len(p.Actors) == 0 {
 		return
 	}
 	p.Config.Rights = true
-	r.Times(2, 8, func(r Chooser) {
+	r.Times(2, 8, func(r spec.Chooser) {
 		a := &p.Actors[r.IntN(len(p.Actors))]
 		if len(a.Ops) == 0 {
 			return
 		}
 		at := r.IntN(len(a.Ops))
-		op := Op{
-			Kind: OpSetRights, Think: r.Tail(0, time.Second), Async: r.Chance(500_000),
-			Rights: drawRights(r, a.Client%Callers),
+		op := spec.Op{
+			Kind: spec.OpSetRights, Think: r.Tail(0, time.Second), Async: r.Chance(500_000),
+			Rights: drawRights(r, a.Client%spec.Callers),
 		}
-		a.Ops = append(a.Ops[:at:at], append([]Op{op}, a.Ops[at:]...)...)
+		a.Ops = append(a.Ops[:at:at], append([]spec.Op{op}, a.Ops[at:]...)...)
 	})
 }
 
-func drawRights(r Chooser, by int) string {
+func drawRights(r spec.Chooser, by int) string {
 	var text strings.Builder
 	line := func(principal, verbs, names string) { fmt.Fprintf(&text, "%s %s %s\n", principal, verbs, names) }
 	if r.Chance(900_000) {
-		line(CallerName(by), "operate", "")
+		line(spec.CallerName(by), "operate", "")
 	}
-	for i := range Callers {
-		principal := CallerName(i)
+	for i := range spec.Callers {
+		principal := spec.CallerName(i)
 		if r.Chance(700_000) {
 			line(principal, "operate", "")
 		}

@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"dlm/netsim"
+	"dlm/sim/internal/fault"
+	"dlm/sim/spec"
 )
 
 // drawShortLog gives a plan of any kind short segments and early snapshots.
-func drawShortLog(r Chooser, p *Plan) {
+func drawShortLog(r spec.Chooser, p *Plan) {
 	c := &p.Config
 	if !c.Grows && r.Chance(100_000) {
 		drawLongService(r, p)
@@ -25,23 +27,23 @@ func drawShortLog(r Chooser, p *Plan) {
 
 // drawLongService replaces a plan with one that logs many small entries beside a small lock table.
 // Now and then a server restarts.
-func drawLongService(r Chooser, p *Plan) {
+func drawLongService(r spec.Chooser, p *Plan) {
 	*p = healthyPlan(p.Config)
 	c := &p.Config
 	c.Faulty, c.BoundedLog = 20*time.Second, true
 	c.SegmentBytes, c.ShortBytes, c.ReserveBytes, c.SnapshotBytes = 1<<20, 64<<10, 2<<20, 64<<20
 	for i := range 2 {
-		a := Actor{Client: i}
-		r.Times(60, 100, func(r Chooser) {
-			a.Ops = append(a.Ops, Op{
-				Kind: OpLock, Lock: "lock-" + strconv.Itoa(i), Wait: -1, Think: r.Between(0, 400*time.Millisecond),
+		a := spec.Actor{Client: i}
+		r.Times(60, 100, func(r spec.Chooser) {
+			a.Ops = append(a.Ops, spec.Op{
+				Kind: spec.OpLock, Lock: "lock-" + strconv.Itoa(i), Wait: -1, Think: r.Between(0, 400*time.Millisecond),
 			})
 		})
 		p.Actors = append(p.Actors, a)
 	}
-	r.Times(1, 2, func(r Chooser) {
-		p.Faults = append(p.Faults, Fault{
-			At: r.Between(0, c.Faulty), Kind: FaultServerCrash, Member: r.IntN(c.Members()), Client: -1,
+	r.Times(1, 2, func(r spec.Chooser) {
+		p.Faults = append(p.Faults, spec.Fault{
+			At: r.Between(0, c.Faulty), Kind: fault.ServerCrash, Member: r.IntN(c.Members()), Client: -1,
 			Power: r.Chance(500_000),
 		})
 	})

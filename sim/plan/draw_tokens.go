@@ -5,22 +5,24 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"dlm/sim/spec"
 )
 
 // useTokensAndQuotas adds access tokens and quotas to the permissions that clients set. Half of the
 // texts contain nothing else, which permits every operation.
-func useTokensAndQuotas(r Chooser, p *Plan) {
+func useTokensAndQuotas(r spec.Chooser, p *Plan) {
 	if !p.Config.Rights {
 		changeRights(r, p)
 	}
 	p.Config.Tokens = true
-	watches := slices.ContainsFunc(p.Actors, func(a Actor) bool {
-		return slices.ContainsFunc(a.Ops, func(op Op) bool { return op.Kind == OpWatch })
+	watches := slices.ContainsFunc(p.Actors, func(a spec.Actor) bool {
+		return slices.ContainsFunc(a.Ops, func(op spec.Op) bool { return op.Kind == spec.OpWatch })
 	})
 	for i := range p.Actors {
 		for j := range p.Actors[i].Ops {
 			op := &p.Actors[i].Ops[j]
-			if op.Kind != OpSetRights {
+			if op.Kind != spec.OpSetRights {
 				continue
 			}
 			if r.Chance(500_000) {
@@ -31,12 +33,12 @@ func useTokensAndQuotas(r Chooser, p *Plan) {
 	}
 }
 
-func drawTokens(r Chooser) string {
+func drawTokens(r spec.Chooser) string {
 	var text strings.Builder
-	for i := range Callers {
-		for which := range uint64(TokensEach) {
-			name := CallerName(i)
-			line := fmt.Sprintf("%s token %x", name, sha256.Sum256([]byte(AccessToken(name, which))))
+	for i := range spec.Callers {
+		for which := range uint64(spec.TokensEach) {
+			name := spec.CallerName(i)
+			line := fmt.Sprintf("%s token %x", name, sha256.Sum256([]byte(spec.AccessToken(name, which))))
 			switch r.IntN(4) {
 			case 0:
 			case 1:
@@ -51,12 +53,12 @@ func drawTokens(r Chooser) string {
 
 // drawQuotas draws quota lines. It sets no request quota if the plan has watchers, because they poll
 // continuously and would fall behind.
-func drawQuotas(r Chooser, watches bool) string {
+func drawQuotas(r spec.Chooser, watches bool) string {
 	var text strings.Builder
-	for i := range Callers + 1 {
+	for i := range spec.Callers + 1 {
 		principal := "*"
-		if i < Callers {
-			principal = CallerName(i)
+		if i < spec.Callers {
+			principal = spec.CallerName(i)
 		}
 		var quota string
 		for _, of := range []struct {

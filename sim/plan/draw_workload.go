@@ -6,6 +6,7 @@ import (
 
 	"dlm/netsim"
 	"dlm/sim/internal/fault"
+	"dlm/sim/spec"
 )
 
 // workload holds the parameters that all actors of a plan share.
@@ -18,7 +19,7 @@ type workload struct {
 	limits  bool // actors change the cluster's limits
 }
 
-func drawActors(r Chooser, c Config) []Actor {
+func drawActors(r spec.Chooser, c spec.Config) []spec.Actor {
 	w := workload{
 		locks:   netsim.Pick(r, 1, 2, 3, 4, 4, 6, 12, 40),
 		ttlMin:  netsim.Pick(r, 500*time.Millisecond, time.Second),
@@ -36,15 +37,15 @@ func drawActors(r Chooser, c Config) []Actor {
 	case c.Faulty > fault.LongRun:
 		w.think = 12 * time.Second
 	}
-	var actors []Actor
+	var actors []spec.Actor
 	for client := range c.Clients {
-		r.Times(least, most, func(r Chooser) { actors = append(actors, w.drawActor(r, c, client, ops)) })
+		r.Times(least, most, func(r spec.Chooser) { actors = append(actors, w.drawActor(r, c, client, ops)) })
 	}
 	return actors
 }
 
-func (w *workload) drawActor(r Chooser, c Config, client, ops int) Actor {
-	a := Actor{
+func (w *workload) drawActor(r spec.Chooser, c spec.Config, client, ops int) spec.Actor {
+	a := spec.Actor{
 		Client: client,
 		Start:  r.Between(0, 300*time.Millisecond),
 		TTL:    r.Between(w.ttlMin, 4*time.Second),
@@ -57,13 +58,13 @@ func (w *workload) drawActor(r Chooser, c Config, client, ops int) Actor {
 	case r.Chance(50_000):
 		a.TTL = 30 * time.Second
 	}
-	r.Times(ops/3, ops/3+ops-1, func(r Chooser) { a.Ops = append(a.Ops, w.drawOp(r)) })
+	r.Times(ops/3, ops/3+ops-1, func(r spec.Chooser) { a.Ops = append(a.Ops, w.drawOp(r)) })
 	return a
 }
 
-func (w *workload) drawOp(r Chooser) Op {
+func (w *workload) drawOp(r spec.Chooser) spec.Op {
 	lock := strconv.Itoa(r.IntN(w.locks))
-	op := Op{
+	op := spec.Op{
 		Think: r.Tail(0, w.think),
 		Async: r.Chance(200_000),
 		Lock:  "lock-" + lock,
@@ -84,28 +85,28 @@ func (w *workload) drawOp(r Chooser) Op {
 	case k < 700:
 		w.drawLock(r, &op)
 	case k < 780:
-		op.Kind = OpStale
+		op.Kind = spec.OpStale
 	case k < 880:
-		op.Kind = OpRead
+		op.Kind = spec.OpRead
 	case k < 920:
-		op.Kind, op.Now = OpRevoke, r.Chance(200_000)
+		op.Kind, op.Now = spec.OpRevoke, r.Chance(200_000)
 	case k < 930:
-		op.Kind, op.Now = OpRevokeSess, r.Chance(200_000)
+		op.Kind, op.Now = spec.OpRevokeSess, r.Chance(200_000)
 	case k < 965:
-		op.Kind = OpTakeOver
+		op.Kind = spec.OpTakeOver
 		op.Hold, op.Steps = r.Tail(0, w.holdMax), r.IntN(3)
 	case k < 990 && w.limits:
 		l := drawLimits(r)
 		l.Window = netsim.Pick[uint64](r, 0, 0, 4, 8, 24)
-		op.Kind, op.Limits = OpSetLimits, &l
+		op.Kind, op.Limits = spec.OpSetLimits, &l
 	default:
-		op.Kind = OpClose
+		op.Kind = spec.OpClose
 	}
 	return op
 }
 
-func (w *workload) drawLock(r Chooser, op *Op) {
-	op.Kind = OpLock
+func (w *workload) drawLock(r spec.Chooser, op *spec.Op) {
+	op.Kind = spec.OpLock
 	op.Shared = r.Chance(300_000)
 	op.Wait = netsim.Pick(r, -1, -1, 0, r.Between(time.Millisecond, 3*time.Second))
 	op.Hold, op.Steps = r.Tail(0, w.holdMax), r.IntN(4)

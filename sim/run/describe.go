@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"dlm/sim/plan"
+	"dlm/sim/spec"
 )
 
 // Describe lists the contents of a plan. It is meant for small plans.
@@ -20,7 +21,7 @@ func Describe(p plan.Plan) string {
 	for _, h := range p.Config.Net.Only {
 		fmt.Fprintf(&b, "  only this is hit: %v\n", h)
 	}
-	inTime := slices.SortedStableFunc(slices.Values(p.Faults), func(a, b plan.Fault) int {
+	inTime := slices.SortedStableFunc(slices.Values(p.Faults), func(a, b spec.Fault) int {
 		return cmp.Compare(a.At, b.At)
 	})
 	for _, f := range inTime {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"dlm/sim"
+	"dlm/sim/internal/fault"
 	"dlm/sim/plan"
 )
 
@@ -73,7 +74,7 @@ const (
 func crashes(r Result) int { return r.Counts["server crash"] + r.Counts["power cut"] }
 func lost(r Result) int    { return r.Counts["net dropped"] + r.Counts["net eaten by a cut"] }
 func cuts(r Result) int {
-	return r.Counts["fault "+string(plan.FaultCut)] + r.Counts["fault "+string(plan.FaultIsolate)]
+	return r.Counts["fault "+string(fault.Cut)] + r.Counts["fault "+string(fault.Isolate)]
 }
 
 func (s *Spread) add(r Result) {

@@ -9,16 +9,6 @@ import (
 // FaultKind selects what a Fault does. Package sim/internal/fault defines the kinds.
 type FaultKind string
 
-// OfClients reports whether the kind of fault spares the servers and the links between them. It is
-// kept for programs written against 0.4, and is not extended: it returns false for any later kind.
-func (k FaultKind) OfClients() bool {
-	switch k {
-	case "client-crash", "client-freeze", "client-stop", "cut", "isolate", "clog", "reset":
-		return true
-	}
-	return false
-}
-
 // CrashPoint is the point in its event loop at which a server crashes. The zero value is any point.
 type CrashPoint string
 

@@ -18,7 +18,7 @@ const (
 	StreamBackups
 	StreamShapes
 	StreamCalm
-	StreamOldLog
+	_ // unused; the numbers of the other streams must stay, or all seeds would change
 	StreamReads
 	StreamNaive
 	StreamCluster

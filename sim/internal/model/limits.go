@@ -20,7 +20,7 @@ func (l *Log) checkLimit(what string, n, limit uint64) {
 
 // holdsAndWaits counts the session's holds, waiters and unacknowledged revocations.
 func (l *Log) holdsAndWaits(s *Session) (n uint64) {
-	n = uint64(len(l.unconfirmed(s)))
+	n = uint64(len(s.unblocked))
 	for _, k := range l.Locks {
 		for _, h := range k.Holds {
 			n += digest.Bit(h.Session == s.ID)

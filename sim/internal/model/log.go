@@ -24,7 +24,7 @@ type Log struct {
 	driftPPM uint64 // the maximum drift between two clocks
 
 	Index       uint64 // of the newest entry
-	version     uint64 // of its batch; some decisions depend on it (see core.Version2)
+	version     uint64 // of its batch; some decisions depend on it
 	Now         uint64
 	date        uint64 // the leader's wall clock
 	trueNow     time.Duration

@@ -41,7 +41,7 @@ func (l *Log) applyRequest(r *dlmv1.Request, a *dlmv1.Answer) {
 		return
 	}
 	slot := &sequenceSlot{sequence: r.GetSequence(), digest: digest.Op(r), answer: a}
-	s.recordSequence(r, slot, l.version)
+	s.recordSequence(r, slot)
 	if !s.Revoked {
 		l.renewLease(s, at)
 	}
