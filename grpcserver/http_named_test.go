@@ -139,19 +139,18 @@ func TestHTTPNamedMistakesChangeNothing(t *testing.T) {
 	})
 }
 
-func TestHTTPNamedSlotsFailOnAnOlderCluster(t *testing.T) {
+func TestHTTPComparisonsFailOnAnOlderCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := pipes{make(chan net.Conn), make(chan struct{})}
-		s := startOn(t, Options{Dir: t.TempDir(), CompatibleWith: "0.9"}, l, l.dial)
+		s := startOn(t, Options{Dir: t.TempDir(), CompatibleWith: "0.10"}, l, l.dial)
 		defer s.stop()
 		u := s.httpUser()
 		defer u.c.CloseIdleConnections()
-		u.must(phonesPool+"/set", fields{"size": 1})
-		u.must("/v1/sessions", fields{}).wantParts(t, 200, `"pools"]`)
-		u.post(phonesPool+"/apply", "{"+phonesJSON+"}").wantParts(t, 501, "unsupported")
-		u.post(phonesLock+"/acquire", fields{"selector": "os=ios"}).wantParts(t, 501, "unsupported")
-		u.batcher("b").expect(op(1, "acquire", "lock", "phones", "selector", "os=ios"), 501, "unsupported")
-		u.must(phonesPool+"/disable", fields{"slot": 0})
+		u.must(phonesPool+"/apply", "{"+phonesJSON+"}")
+		u.must("/v1/sessions", fields{}).wantParts(t, 200, `"named_slots"]`)
+		u.post(phonesLock+"/acquire", fields{"selector": "ram>=4"}).wantParts(t, 501, "unsupported")
+		u.batcher("b").expect(op(1, "acquire", "lock", "phones", "selector", "ram>=4"), 501, "unsupported")
+		u.must(phonesLock+"/acquire", fields{"selector": "os=ios"})
 	})
 }
 

@@ -46,7 +46,7 @@ func TestServerOfAnotherCA(t *testing.T) {
 		t.Errorf("an empty server finds a cluster to join: %v", err)
 	}
 
-	// A server of an older release does not check for itself, and dials with the cluster's ID.
+	// This server does not check for itself, and dials with the cluster's ID.
 	joiner := visit(t, o, transport.Identity{Cluster: s.self.Cluster, Member: 7})
 	joiner.SetMembers(7, []*dlmv1.Member{{Id: s.self.Member, Address: address}})
 	for ctx := timeout(t); len(log.with("from another CA")) == 0; time.Sleep(time.Millisecond) {
