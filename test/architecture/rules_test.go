@@ -246,7 +246,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/test/wholecluster", why: "it runs real servers and clients through their public API, on the simulator's disk; core and backup are for restoring onto that disk, testhook scales a limit to it, and certs and issuer make credentials",
-		ours:   []string{api, "dlm/client", "dlm/grpcserver", "dlm/sim/simdisk", "dlm/wal", "dlm/wal/vfs", "dlm/core", "dlm/replica/backup", "dlm/internal/testhook", certs, "dlm/test/kit/issuer"},
+		ours:   []string{api, "dlm/client", "dlm/grpcserver", "dlm/grpcserver/readiness", "dlm/sim/simdisk", "dlm/wal", "dlm/wal/vfs", "dlm/core", "dlm/replica/backup", "dlm/internal/testhook", certs, "dlm/test/kit/issuer"},
 		theirs: []string{"pgregory.net/rapid"},
 	},
 	{
@@ -323,8 +323,8 @@ var rules = []rule{
 		pure: true,
 	},
 	{
-		pkg: "dlm/sim/plan", why: "it draws and validates plans, and takes the list of faults from their package",
-		ours: []string{api, "dlm/netsim", "dlm/sim/spec", "dlm/sim/internal/fault"},
+		pkg: "dlm/sim/plan", why: "it draws and validates plans, and takes the faults and the batch versions from their packages",
+		ours: []string{api, "dlm/core", "dlm/netsim", "dlm/sim/spec", "dlm/sim/internal/fault"},
 		pure: true,
 	},
 	{
@@ -410,7 +410,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/server", why: "commands are thin: this one turns flags into the shell's options, and first looks around the data directory",
-		ours:   []string{api, "dlm/grpcserver", "dlm/cmd/internal/", "dlm/replica/admission", "dlm/wal", "dlm/wal/osfs", jwttext, secrets, textfile, whole},
+		ours:   []string{api, "dlm/grpcserver", "dlm/grpcserver/readiness", "dlm/cmd/internal/", "dlm/replica/admission", "dlm/wal", "dlm/wal/osfs", jwttext, secrets, textfile, whole},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", grpc, grpc + "/"},
 	},
 	{

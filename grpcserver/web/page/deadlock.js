@@ -1,6 +1,5 @@
 // The server's search for a wait-for cycle.
 
-import { asFailure, get } from "./api.js";
 import { el } from "./dom.js";
 import { count } from "./format.js";
 import { lockLink, who } from "./links.js";
@@ -9,16 +8,6 @@ import { revokeJobButton, revokingAScript } from "./revoke.js";
 import { age, badge, card, footnote, muted } from "./widgets.js";
 
 const mostSteps = 20;
-
-/**
- * Reads the overview with a search. An older leader rejects the parameter.
- * @param {number} limit
- */
-export const searchedOverview = (limit) =>
-  get("overview", { limit, deadlock: true }).catch((error) => {
-    if (asFailure(error).status !== 400) throw error;
-    return get("overview", { limit });
-  });
 
 /** @param {Overview} overview */
 export const isDeadlocked = ({ deadlock }) => Boolean(deadlock?.cycle.length && !deadlock.doubt);

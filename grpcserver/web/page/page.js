@@ -10,7 +10,7 @@
 
 import { get } from "./api.js";
 import { changes, dismiss } from "./confirm.js";
-import { isInCycle, searchedOverview, withCycle } from "./deadlock.js";
+import { isInCycle, withCycle } from "./deadlock.js";
 import { byId, update } from "./dom.js";
 import { Feed } from "./feed.js";
 import { drawHeader, drawWarnings, revealTab } from "./header.js";
@@ -134,7 +134,7 @@ function start() {
   requested = opened = "";
   for (const feed of feeds) feed.stop();
   // The first screen does not wait for the deadlock search.
-  overview.start(() => (overview.data ? searchedOverview(overviewRows) : get("overview", { limit: overviewRows })));
+  overview.start(() => get("overview", { limit: overviewRows, deadlock: Boolean(overview.data) }));
   navigate();
 }
 

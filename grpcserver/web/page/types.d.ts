@@ -194,7 +194,6 @@ interface Overview {
     disabled_slots?: number;
   };
   contended: LockState[];
-  /** An older leader sends neither this nor the stuck holds. */
   longest_queues?: LockState[];
   stuck?: { lock: string; holder: Holder }[];
   full_pools: Pool[];
