@@ -9,7 +9,7 @@ import test_pools
 from test_pools import outcome_of
 
 import dlm
-from dlm import _pool
+from dlm import _placer
 
 setUpModule = test_pools.setUpModule
 
@@ -62,7 +62,7 @@ class Program(test_pools.Program):
 class NamedSlots(unittest.TestCase):
     maxDiff = None
 
-    @mock.patch.object(_pool, "_MOST_EXCLUSIVE_WAITERS", 256)  # no lookup shows a waiter in the process
+    @mock.patch.object(_placer, "_MOST_EXCLUSIVE_WAITERS", 256)  # no lookup shows a waiter in the process
     def test_fake_agrees_with_the_server(self) -> None:
         seen = ""
         for seed in range(test_pools.SEEDS):
@@ -75,7 +75,7 @@ class NamedSlots(unittest.TestCase):
         for outcome in "dirty=False", "dirty=True", "other_permits", "in_use", "waiting":
             self.assertIn(outcome, seen)
 
-    @mock.patch.object(_pool, "_MOST_SHARED_WAITERS", 1)
+    @mock.patch.object(_placer, "_MOST_SHARED_WAITERS", 1)
     def test_nobody_waits_in_the_process_behind_another_selector(self) -> None:
         async def play() -> None:
             async with Operator().aio_client("me") as client:
@@ -113,7 +113,7 @@ class NamedSlots(unittest.TestCase):
                     await (await waiter).release()
 
         for world in dlm.testing.Fake(), Operator():
-            for count in 2, 2 * _pool._MOST_EXCLUSIVE_WAITERS:
+            for count in 2, 2 * _placer._MOST_EXCLUSIVE_WAITERS:
                 asyncio.run(play(world, f"blocked/{count}", count))
 
     def test_close_releases_only_a_marked_hold(self) -> None:

@@ -73,16 +73,16 @@ export class Server {
   }
 
   /** Starts a POST, or a GET if there is no body. A repeat's new connection goes to another address of the name. */
-  send(path: string, body: string | undefined, exchange: Exchange, pool: Idle, repeat = false): void {
+  send(path: string, body: string | undefined, exchange: Exchange, idle: Idle, repeat = false): void {
     const { token } = exchange;
     let head = `${body === undefined ? "GET" : "POST"} ${path} HTTP/1.1\r\n${this.#headers}`;
     if (body !== undefined) head += `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\n`;
     if (token) head += `Authorization: Bearer ${token}\r\n`;
-    const idle = pool.take();
-    exchange.reused = idle !== undefined;
-    if (repeat && !idle) this.#turn++;
+    const kept = idle.take();
+    exchange.reused = kept !== undefined;
+    if (repeat && !kept) this.#turn++;
     try {
-      (idle ?? this.#open(pool)).send(`${head}\r\n${body ?? ""}`, exchange);
+      (kept ?? this.#open(idle)).send(`${head}\r\n${body ?? ""}`, exchange);
     } catch (error) {
       exchange.end(error as Error);
     }
@@ -130,10 +130,10 @@ export class Server {
     this.#lookUp().then(answer, answer);
   };
 
-  #open(pool: Idle): Connection {
+  #open(idle: Idle): Connection {
     const context = this.settings.tls?.();
     const socket = this.#connect(context);
-    const connection = new Connection(socket, pool.put);
+    const connection = new Connection(socket, idle.put);
     this.#origins.set(connection, { socket, context });
     socket.on("close", () => this.#origins.delete(connection));
     return connection;

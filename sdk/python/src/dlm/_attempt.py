@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 
-from ._http import Exchange, Pool, Server, json_object
+from ._http import Exchange, IdleConnections, Server, json_object
 from ._tokens import Choice, Tokens
 
 _Response = tuple[int, Mapping[str, str], bytearray]
@@ -25,9 +25,11 @@ class Attempt(Exchange):
     _response: _Response  # to the best token
     _send: Callable[[Exchange], None]
 
-    def start(self, server: Server, path: str, body: bytes | None, pool: Pool, choice: Choice) -> None:
+    def start(
+        self, server: Server, path: str, body: bytes | None, idle: IdleConnections, choice: Choice
+    ) -> None:
         self._choice, self.token = choice, choice()[0]
-        self._send = lambda exchange: server.send(path, body, exchange, pool)
+        self._send = lambda exchange: server.send(path, body, exchange, idle)
         self._count_use(1)
         self._send(self)
 

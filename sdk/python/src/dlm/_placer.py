@@ -4,8 +4,6 @@ The holds share one session. Another is opened only for an acquire that does not
 the queue of an exclusive lock only once, and its window limits its waiters. One request renews them all.
 Beyond a few acquires of one lock, or if no session can be added, the others wait in the process, in order.
 A group counts for each of its locks, and no later acquire of any of them passes it.
-
-This is not about pools of slots. The module has its name because the tests of releases import it.
 """
 
 import asyncio
