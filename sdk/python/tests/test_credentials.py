@@ -41,7 +41,8 @@ class Credentials(unittest.TestCase):
                     self.assertIn(f'"{case["client"]}"', listed)
 
     def test_http_overrules_inherited_tls(self) -> None:
-        inherited = {"DLM_LOCK": "a", "DLM_CA": "missing", "DLM_TOKEN_FILE": "missing"}
+        passed_on = "ca=missing&token-file=missing"
+        inherited = {"DLM_INHERITED_CLUSTER": passed_on, "DLM_CA": "missing", "DLM_TOKEN_FILE": "missing"}
         with (
             Server() as server,
             mock.patch.dict(os.environ, inherited),
@@ -50,7 +51,8 @@ class Credentials(unittest.TestCase):
             self.assertEqual(client.lookup("a"), dlm.LockInfo("a"))
 
     def test_overruled_certificate_still_asks_for_tls(self) -> None:
-        with Server() as server, mock.patch.dict(os.environ, DLM_LOCK="a", DLM_CERT="missing"):
+        inherited = {"DLM_INHERITED_CLUSTER": "cert=missing", "DLM_CERT": "missing"}
+        with Server() as server, mock.patch.dict(os.environ, inherited):
             self.assertRaises(dlm.TLSError, dlm.Client(server.address, token="dlm_own").lookup, "a")
 
     def test_users_certificate_stays_beside_a_token(self) -> None:

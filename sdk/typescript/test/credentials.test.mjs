@@ -33,12 +33,14 @@ for (const { name, env, options, client: expected } of CASES) {
 }
 
 test("http:// overrules inherited TLS", async () => {
-  const client = clientWith({ DLM_LOCK: "a", DLM_CA: "missing", DLM_TOKEN_FILE: "missing" }, { servers: `http://${plain.address}` });
+  const env = { DLM_INHERITED_CLUSTER: "ca=missing&token-file=missing", DLM_CA: "missing", DLM_TOKEN_FILE: "missing" };
+  const client = clientWith(env, { servers: `http://${plain.address}` });
   assert.deepEqual((await client.lookup("a")).holders, []);
 });
 
 test("an overruled certificate still asks for TLS", async () => {
-  await assert.rejects(clientWith({ DLM_LOCK: "a", DLM_CERT: "missing" }, { servers: plain.address, token: "dlm_own" }).lookup("a"), TlsError);
+  const env = { DLM_INHERITED_CLUSTER: "cert=missing", DLM_CERT: "missing" };
+  await assert.rejects(clientWith(env, { servers: plain.address, token: "dlm_own" }).lookup("a"), TlsError);
 });
 
 test("the user's certificate stays beside a token", () => {

@@ -63,6 +63,8 @@ class SecuredServerTest {
             file("certs/ca.crt").toString(),
             "DLM_TOKEN_FILE",
             file("cron").toString(),
+            "DLM_INHERITED_CLUSTER",
+            "ca=%s&token-file=%s".formatted(file("certs/ca.crt"), file("cron")),
             "DLM_LOCK",
             "deploy",
             "DLM_TOKEN",

@@ -119,7 +119,7 @@ class ConnectionTest {
     environment.replaceAll(
         (name, value) ->
             name.equals("DLM_INHERITED_CLUSTER")
-                ? value.replace("=token", "=" + file("token"))
+                ? value.replaceAll("=(?!%2F)", "=" + file("") + "/")
                 : file(value).toString());
     Dlm.Builder builder = trusting().environment(environment);
     Map<String, Consumer<Path>> setters =
