@@ -5,14 +5,14 @@ import signal
 import unittest
 from unittest import mock
 
-from harness import ROOT
+from harness import README
 
 import dlm
 
 
 class Election(unittest.TestCase):
     def test_pauses_and_campaigns_again_until_sigterm(self) -> None:
-        examples = re.findall(r"```python\n(.*?)```", (ROOT / "sdk/python/README.md").read_text(), re.DOTALL)
+        examples = re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
         fake = dlm.testing.Fake()
 
         def fail_for_long() -> None:

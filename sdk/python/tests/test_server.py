@@ -14,7 +14,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
-from harness import ROOT, Server, command, eventually
+from harness import README, Server, command, eventually
 
 import dlm
 
@@ -31,7 +31,7 @@ class Blocking(unittest.TestCase):
         self.addCleanup(self.client.close)
 
     def test_readme(self):
-        text = (ROOT / "sdk/python/README.md").read_text()
+        text = README.read_text()
         examples = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
         self.assertEqual(len(examples[0].splitlines()), 5)
         env = {**os.environ, "DLM_SERVER": server.address}
@@ -41,7 +41,7 @@ class Blocking(unittest.TestCase):
         self.assertEqual(server.dlm("cat", "import.log"), "a\nb\n")
 
     def test_readme_executor_serves_more_callers_than_threads(self) -> None:
-        examples = re.findall(r"```python\n(.*?)```", (ROOT / "sdk/python/README.md").read_text(), re.DOTALL)
+        examples = re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
         export = next(example for example in examples if "run_in_executor" in example)
         crowd = "async def crowd(): await asyncio.gather(*(export() for _ in range(70)))"
         program = (
@@ -51,7 +51,7 @@ class Blocking(unittest.TestCase):
         self.assertEqual(output.count("exporting"), 1 + 70)
 
     def test_readme_shutdown_releases(self):
-        examples = re.findall(r"```python\n(.*?)```", (ROOT / "sdk/python/README.md").read_text(), re.DOTALL)
+        examples = re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
         serve = next(example for example in examples if "SIGTERM" in example)
         program = f"import dlm\nclient = dlm.Client({server.address!r})\n{serve}\nserve()"
         with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE) as leader:

@@ -25,8 +25,7 @@ const ENDED_UNUSED = "the session has ended; the server does not tell an expired
 export interface Opened {
   session: string;
   held_ms: number;
-  sequence?: string;
-  window?: number;
+  window: number;
   features?: string[];
 }
 
@@ -53,7 +52,6 @@ export interface Result {
   drift_ppm?: number;
   offset?: number;
   lost?: Loss[];
-  sequence?: string;
 }
 
 interface Answered {
@@ -97,7 +95,7 @@ export class Window {
   ) {
     [this.handle, this.ttl] = [opened.session, opened.held_ms];
     // It has room for the acquires, a batch of releases, one of appends, and a renewal.
-    const size = Math.max(4, opened.window ?? 0);
+    const size = Math.max(4, opened.window);
     [this.mostAcquires, this.laneShare] = [(size - 2) >> 1, Math.max(1, size >> 3)];
     this.mostDelayed = Math.min(this.laneShare, size - this.mostAcquires - 2 * this.laneShare - 1);
     channel.windows.add(this);

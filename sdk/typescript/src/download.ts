@@ -8,7 +8,7 @@
 import { Attempt } from "./attempt.js";
 import { afterInput, Alarm, jitter, keepRunning, now, sleep } from "./clock.js";
 import { checked, type Cluster, pathOf, Route } from "./cluster.js";
-import { type DlmError, NotFoundError, tooOld, UnavailableError } from "./errors.js";
+import { type DlmError, NotFoundError, ServerTooOldError, UnavailableError } from "./errors.js";
 import type { Server } from "./server.js";
 
 const MOST_BUFFERED = 256 << 10; // bytes
@@ -115,7 +115,10 @@ export class Download {
   #accept(server: Server, exchange: Attempt, path: string): void {
     const { status } = exchange;
     const [file, cluster] = [exchange.header("dlm-file-id"), exchange.header("dlm-cluster-id") ?? ""];
-    if (status === 200 && cluster && !file) throw tooOld("guarantee that a read returns one file");
+    if (status === 200 && cluster && !file) {
+      const why = "the server sends no Dlm-File-Id, so a replaced file would go unnoticed";
+      throw new ServerTooOldError(`${why}; upgrade all members`, "server_too_old");
+    }
     if (status !== 200 || !file) return this.#refuse(server, exchange, path);
     this.#blame(() => this.cluster.checkCluster(server, cluster));
     this.#id ??= file;

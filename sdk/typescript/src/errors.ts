@@ -80,10 +80,6 @@ export function hasReason(error: unknown, ...reasons: string[]): error is DlmErr
   return error instanceof DlmError && reasons.includes(error.reason);
 }
 
-export function tooOld(task: string): ServerTooOldError {
-  return new ServerTooOldError(`the cluster is too old to ${task}; upgrade all members`, "server_too_old");
-}
-
 export function closedError(): DlmError {
   return new DlmError("the client is closed", "closed");
 }

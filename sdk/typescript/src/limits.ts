@@ -2,7 +2,7 @@
  * Keeps a hold limit as safe as a lease (R17 in docs/protocol.md).
  *
  * The local clock may miss a pause, so each renewal converts the limit's deadline again. A new leader may
- * have forgotten an extension, so it is asked for the deadlines. Older servers report none.
+ * have forgotten an extension, so it is asked for the deadlines.
  */
 
 import type { Call, Result, Window } from "./batch.js";
@@ -100,8 +100,7 @@ export class Limits {
     return Math.max(reported, implied) || MOST_DRIFT;
   }
 
-  onRenewal({ stamp_ms: stamp, drift_ppm: driftPpm = 0, held_ms = 0 }: Result, { sent }: Call): void {
-    if (stamp === undefined) return;
+  onRenewal({ stamp_ms: stamp = 0, drift_ppm: driftPpm = 0, held_ms = 0 }: Result, { sent }: Call): void {
     const leaseEnd = sent + TRUST * held_ms;
     this.#sample = { sent, arrived: now(), leaseEnd, stamp, driftPpm };
     const { leader } = this.window.channel;

@@ -20,7 +20,6 @@ const PIECE = 64 << 10; // bytes
 
 /** A hold in the fake's table. It is listed by each of its locks. */
 class Claim implements Grant {
-  readonly mostJoined = 256 << 10;
   readonly weight: number;
   /** In a pool, they only bound the numbers of its slots. */
   readonly permits: number | undefined;

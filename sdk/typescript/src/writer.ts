@@ -9,6 +9,8 @@
 import { soon } from "./clock.js";
 import { hasReason } from "./errors.js";
 
+const MOST_JOINED = 256 << 10; // bytes: with its encoding, less than a batch may have
+
 /** After these, no copy of the request has taken effect or will. A full disk refuses only one copy. */
 const REFUSED_FOR_SIZE = ["limit", "invalid", "bad_response"];
 
@@ -30,10 +32,9 @@ export class Writer {
   #done = 0; // how many of the queue have their results
   #mostWrites = Infinity;
 
-  /** `perform` returns the offset of an append. It is given at most `mostBytes`, unless one append has more. */
+  /** `perform` returns the offset of an append. It is given at most `MOST_JOINED` bytes, unless one append has more. */
   constructor(
     private readonly perform: (write: Write) => Promise<number>,
-    private readonly mostBytes: number,
     private readonly onIdle: () => void,
   ) {}
 
@@ -77,7 +78,7 @@ export class Writer {
       const next = this.#queue[this.#done + writes.length];
       if (!next?.data || next.file !== first.file || next.part !== first.part) break;
       size += next.data.length;
-      if (size > this.mostBytes) break;
+      if (size > MOST_JOINED) break;
       writes.push(next);
     }
     return writes;

@@ -1,11 +1,10 @@
 // The README's election loop, on the fake.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Fake } from "dlm-client/testing";
+import { README } from "./harness.mjs";
 
-const README = readFileSync(new URL("../README.md", import.meta.url), "utf8");
 const SERVE = /^export (async function serve.*?)^```/ms.exec(README)[1];
 
 test("the election pauses, and campaigns again until SIGTERM", async () => {

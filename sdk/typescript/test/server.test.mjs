@@ -3,19 +3,17 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { Client, NotAcquiredError } from "dlm-client";
 import { Fake } from "dlm-client/testing";
-import { command, eventually, realServer, temporary } from "./harness.mjs";
+import { command, eventually, README, realServer, temporary } from "./harness.mjs";
 
 const server = await realServer();
 const client = new Client({ servers: server.address });
 after(() => client.close());
 
 test("the README's examples run, and the process exits by itself", () => {
-  const text = readFileSync(new URL("../README.md", import.meta.url), "utf8");
-  const examples = [...text.matchAll(/```js\n(.*?)\n```/gs)].map((match) => match[1]);
+  const examples = [...README.matchAll(/```js\n(.*?)\n```/gs)].map((match) => match[1]);
   assert.equal(examples[0].split("\n").length, 5);
   const env = { ...process.env, DLM_SERVER: server.address };
   const args = ["--input-type=module", "-e", examples.join("\n")];
@@ -28,8 +26,7 @@ const run = (program) => spawn(process.execPath, ["--input-type=module", "-e", p
 const PRELUDE = 'import { Client } from "dlm-client"; const client = new Client();';
 
 test("the README's shutdown releases the lock", async () => {
-  const text = readFileSync(new URL("../README.md", import.meta.url), "utf8");
-  const serve = [...text.matchAll(/```js\n(.*?)\n```/gs)].find((match) => match[1].includes("SIGTERM"))[1];
+  const serve = [...README.matchAll(/```js\n(.*?)\n```/gs)].find((match) => match[1].includes("SIGTERM"))[1];
   const leader = run(`${PRELUDE} ${serve} await serve();`);
   await once(leader.stdout, "data");
   leader.kill("SIGTERM");

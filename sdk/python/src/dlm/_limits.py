@@ -1,7 +1,7 @@
 """Keeps a hold limit as safe as a lease (R17 in docs/protocol.md).
 
 The local clock may miss a pause, so each renewal converts the limit's deadline again. A new leader may
-have forgotten an extension, so it is asked for the deadlines. Older servers report none.
+have forgotten an extension, so it is asked for the deadlines.
 """
 
 import asyncio
@@ -94,11 +94,9 @@ class Limits:
 
     def on_renewal(self, result: Result, call: Call) -> None:
         """Must precede the extension of the lease."""
-        if "stamp_ms" not in result:
-            return
         lease_end = call.sent + TRUST * result.get("held_ms", 0) / 1000
-        drift_ppm = result.get("drift_ppm", 0)
-        self._sample = Sample(call.sent, _clock.now(), lease_end, result["stamp_ms"], drift_ppm)
+        stamp_ms, drift_ppm = result.get("stamp_ms", 0), result.get("drift_ppm", 0)  # zeros are left out
+        self._sample = Sample(call.sent, _clock.now(), lease_end, stamp_ms, drift_ppm)
         leader, unverified = self._window.channel.leader, {}
         for hold, limit in self._of.items():
             self._recount(hold, limit)

@@ -53,7 +53,7 @@ public interface LockRequest {
    *
    * <p>The acquire waits while the matching slots are disabled. It fails with {@link
    * InvalidArgumentException} if too few match, and with {@link ServerTooOldException} if the
-   * cluster does not support named slots, or these two operators.
+   * cluster does not support these two operators.
    *
    * @throws InvalidArgumentException if the selector is empty or malformed, or this is no pool
    * @throws UnsupportedOperationException in another implementation that does not override it

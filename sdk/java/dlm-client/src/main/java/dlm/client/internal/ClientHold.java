@@ -81,7 +81,6 @@ final class ClientHold implements Hold {
     grant.marks.markDisabled(why);
   }
 
-  /** An older server, whose slots have no names, would refuse a release with a mark. */
   static void checkMarkable(Hold hold) {
     if (hold.namedSlots().isEmpty()) {
       throw new InvalidArgumentException(

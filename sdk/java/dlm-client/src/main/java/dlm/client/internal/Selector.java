@@ -110,11 +110,6 @@ public final class Selector {
     }
   }
 
-  /** Reports whether a term has one of the operators {@code >=} and {@code <}. */
-  public boolean compares() {
-    return terms.stream().anyMatch(Term::compares);
-  }
-
   public boolean matches(NamedSlot slot) {
     return terms.stream().allMatch(term -> term.matches(slot));
   }

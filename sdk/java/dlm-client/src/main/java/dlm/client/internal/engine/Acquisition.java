@@ -4,11 +4,8 @@ import static dlm.client.internal.engine.Nanos.FOREVER;
 import static dlm.client.internal.engine.Nanos.SECOND;
 
 import dlm.client.DlmException;
-import dlm.client.ServerTooOldException;
-import dlm.client.internal.Selector;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Answer;
-import dlm.v1.Dlm.Reason;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
@@ -17,9 +14,6 @@ import org.jspecify.annotations.Nullable;
 final class Acquisition {
   /** How long after the end of its wait a call still expects the server's verdict. */
   private static final long GRACE = 5 * SECOND;
-
-  /** The first format of log entries whose selectors can compare. */
-  private static final long COMPARISONS_VERSION = 10;
 
   final LockOptions options;
   private final Engine engine;
@@ -97,36 +91,10 @@ final class Acquisition {
           leave();
           pause.after(Engine.TOKEN_WAIT);
         } else {
-          fail(failureOf(answer));
+          fail(engine.failure(answer.getReason(), answer.getLimit(), answer.getDetail()));
         }
       }
     }
-  }
-
-  private DlmException failureOf(Answer answer) {
-    if (lacksComparisons(answer.getReason())) {
-      return notAvailable("selectors with >= or <", "0.11");
-    }
-    if (answer.getReason() == Reason.REASON_UNSUPPORTED && !options.selector().isEmpty()) {
-      return notAvailable("named slots", "0.10");
-    }
-    return engine.failure(answer.getReason(), answer.getLimit(), answer.getDetail());
-  }
-
-  /** A leader of release 0.10 takes a comparison for a syntax error. */
-  private boolean lacksComparisons(Reason reason) {
-    boolean old = engine.router.batchVersion() < COMPARISONS_VERSION;
-    boolean unknown =
-        reason == Reason.REASON_UNSUPPORTED || (reason == Reason.REASON_INVALID && old);
-    return unknown && Selector.parse(options.selector()).compares();
-  }
-
-  private static ServerTooOldException notAvailable(String features, String release) {
-    return new ServerTooOldException(
-        features
-            + " are not available until all servers run "
-            + release
-            + " or later, without --compatible-with for an earlier release");
   }
 
   private void waitForOwnRelease() {

@@ -5,7 +5,6 @@ import static dlm.client.internal.engine.Nanos.SECOND;
 
 import dlm.client.AccessDeniedException;
 import dlm.client.ClusterMismatchException;
-import dlm.client.ServerTooOldException;
 import dlm.client.TlsException;
 import dlm.v1.Dlm.Hello;
 import java.lang.System.Logger.Level;
@@ -27,9 +26,9 @@ import org.jspecify.annotations.Nullable;
  * does an answer on the link.
  */
 public final class Router {
-  private static final long MIN_BATCH_VERSION = 7;
+  private static final long MIN_BATCH_VERSION = 9;
   private static final long PROBE_WAIT = 300 * MILLISECOND;
-  private static final long VERSION_WAIT = 3 * SECOND;
+  private static final long TERM_WAIT = 3 * SECOND;
   private static final long DIAL_TIMEOUT = 30 * SECOND;
   private static final int MAX_FORWARDED_DIALS = 6;
   private static final int MAX_RETIRED = 3;
@@ -96,9 +95,9 @@ public final class Router {
     }
   }
 
-  /** Returns the format of log entries in the leader's latest hello. */
-  long batchVersion() {
-    return leader.getBatchVersion();
+  /** Judges the log format in the leader's latest hello. */
+  boolean isClusterTooOld() {
+    return leader.getBatchVersion() < MIN_BATCH_VERSION;
   }
 
   /** The link has shown that a leader serves it. */
@@ -207,32 +206,17 @@ public final class Router {
       if (hello == null || hello.getFollower()) {
         continue;
       }
-      if (checkVersion(dial, hello) && checkCluster(dial, hello)) {
+      if (checkCluster(dial, hello)) {
         adopt(dial, hello);
         return;
       }
     }
   }
 
-  /** A cluster that has just started may report its version only in a later hello. */
-  private boolean checkVersion(Dial dial, Hello hello) {
-    if (hello.getBatchVersion() >= MIN_BATCH_VERSION) {
-      return true;
-    }
-    if (hasWaited(dial, VERSION_WAIT)) {
-      drop(dial);
-      String message =
-          "the cluster at %s is too old for this client: upgrade all of its members to 0.7 or later"
-              .formatted(dial.endpoint.server());
-      engine.failUnserved(() -> new ServerTooOldException(message));
-    }
-    return false;
-  }
-
   /** Trusts a new cluster ID only after the other endpoints had time to contradict it. */
   private boolean checkCluster(Dial dial, Hello hello) {
     if (hello.getClusterId().equals(leader.getClusterId())) {
-      return link == null || hello.getTerm() >= leader.getTerm() || hasWaited(dial, VERSION_WAIT);
+      return link == null || hello.getTerm() >= leader.getTerm() || hasWaited(dial, TERM_WAIT);
     }
     Optional<Endpoint> other = endpoints.outside(hello.getClusterId());
     if (other.isEmpty()) {

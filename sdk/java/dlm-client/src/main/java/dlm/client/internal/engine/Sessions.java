@@ -4,6 +4,7 @@ import static dlm.client.internal.engine.Nanos.FOREVER;
 import static dlm.client.internal.engine.Nanos.SECOND;
 
 import dlm.client.DlmException;
+import dlm.client.ServerTooOldException;
 import dlm.v1.Dlm.Answer;
 import dlm.v1.Dlm.Notice;
 import dlm.v1.Dlm.Reason;
@@ -22,6 +23,9 @@ import java.util.Set;
  */
 final class Sessions {
   static final String ROLLED_BACK = "the cluster has restarted from older data";
+  private static final String TOO_OLD =
+      "the cluster is too old for this library: its log format is below 9; "
+          + "upgrade all members to 0.11 or later, without a --compatible-with below 0.10";
   private static final int MAX_PER_TTL = 64;
 
   final TtlNegotiation negotiation;
@@ -147,7 +151,8 @@ final class Sessions {
 
   private List<Session> usable(Ttl ttl) {
     return all.stream()
-        .filter(s -> s.requestedTtl.equals(ttl) && (s.isLive() || s.isOpening()))
+        .filter(s -> s.requestedTtl.equals(ttl))
+        .filter(s -> s.isLive() || s.isOpening() || s.isCheckingVersion())
         .toList();
   }
 
@@ -186,6 +191,11 @@ final class Sessions {
       return;
     }
     List.copyOf(backlog.getOrDefault(ttl, Set.of())).forEach(call -> call.onFailure(answer));
+  }
+
+  void onClusterTooOld(Ttl ttl) {
+    List.copyOf(backlog.getOrDefault(ttl, Set.of()))
+        .forEach(call -> call.fail(new ServerTooOldException(TOO_OLD)));
   }
 
   void onLinked() {

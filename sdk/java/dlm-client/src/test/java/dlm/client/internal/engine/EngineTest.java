@@ -39,11 +39,35 @@ class EngineTest {
     return assertThrows(CompletionException.class, () -> world.hold("a", TTL)).getCause();
   }
 
+  private static Hello helloOfFormat(long version) {
+    return Simulation.HELLO.toBuilder().setBatchVersion(version).build();
+  }
+
   @Test
-  void oldClusterGetsNoRequest() {
-    world.greeting = dial -> Simulation.HELLO.toBuilder().setBatchVersion(6).build();
-    assertInstanceOf(ServerTooOldException.class, failureOfAcquire());
-    assertEquals(List.of(), world.sent);
+  void oldClusterIsRefusedUntilItIsUpgraded() {
+    world.greeting = dial -> helloOfFormat(8);
+    Throwable refusal = assertInstanceOf(ServerTooOldException.class, failureOfAcquire());
+    assertTrue(refusal.getMessage().contains("log format is below 9; upgrade all members"));
+    assertEquals(2, world.sent.size());
+    assertTrue(world.sent.get(0).hasOpen() && world.sent.get(1).hasClose());
+
+    world.announce(helloOfFormat(9));
+    assertTrue(world.isHeld(world.hold("a", TTL)));
+  }
+
+  @Test
+  void idleClusterThatSwitchesItsFormatWithTheOpenIsNotRefused() {
+    world.greeting = dial -> helloOfFormat(8);
+    world.stalls = Request::hasClose;
+    var result = world.acquire(Acquire.newBuilder().setLock("a"), TTL, FOREVER);
+    world.run(SECOND / 10);
+    assertTrue(world.sent.stream().anyMatch(Request::hasClose));
+
+    world.announce(Simulation.HELLO);
+    world.run(SECOND / 100);
+    world.stalls = request -> false;
+    world.deliverStalled();
+    assertTrue(world.isHeld(world.await(result).orElseThrow()));
   }
 
   @Test

@@ -3,11 +3,8 @@ package dlm.client.internal.engine;
 import static dlm.client.internal.engine.Nanos.FOREVER;
 import static dlm.client.internal.engine.Nanos.SECOND;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import dlm.client.InvalidArgumentException;
 import dlm.client.Loss;
-import dlm.client.ServerTooOldException;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Answer;
 import dlm.v1.Dlm.Ending;
@@ -16,7 +13,6 @@ import dlm.v1.Dlm.Request;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import org.junit.jupiter.api.Test;
 
 /** What the engine sends for named slots in rare situations (R18, R19). */
@@ -51,20 +47,6 @@ class NamedSlotsTest {
         (dial, request) ->
             request.getRelease().getEnding().getKeepNanos() > 0 ? invalid : Optional.empty();
     assertEquals(disabling().setClean(true).build(), releaseMarked(FOREVER));
-  }
-
-  private Class<?> failureOf(String selector) {
-    var result = world.acquire(Acquire.newBuilder().setLock("b").setSelector(selector), TTL, 0);
-    world.run(SECOND / 10);
-    return assertThrows(CompletionException.class, () -> result.getNow(null)).getCause().getClass();
-  }
-
-  @Test
-  void leaderThatCannotParseAComparisonIsTooOld() {
-    world.denial =
-        (dial, request) -> Optional.of(Answer.newBuilder().setReason(Reason.REASON_INVALID));
-    assertEquals(ServerTooOldException.class, failureOf("version>=13"));
-    assertEquals(InvalidArgumentException.class, failureOf("note=a<b"));
   }
 
   @Test

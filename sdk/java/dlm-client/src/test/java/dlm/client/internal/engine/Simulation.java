@@ -35,7 +35,7 @@ final class Simulation implements Effects {
   static final Hello HELLO =
       Hello.newBuilder()
           .setClusterId(ByteString.copyFromUtf8("A"))
-          .setBatchVersion(7)
+          .setBatchVersion(10)
           .setDriftPpm(10_000)
           .build();
   private static final long STEP = 10 * MILLISECOND;
