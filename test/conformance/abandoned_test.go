@@ -159,8 +159,7 @@ func refusedWrite(r *run) {
 
 // abandonsSafely reports whether a library can play drawnTimeouts.
 func (s *suite) abandonsSafely(l *library) bool {
-	needs := hasTimeouts | hasAppends | hasFiles | hasHoldLimits | hasExtend
-	return l.has(needs) && !s.isKnownToFail(l, scenario{name: "abandoned-write"})
+	return l.has(hasTimeouts | hasAppends | hasFiles | hasHoldLimits | hasExtend)
 }
 
 // drawnTimeouts gives up calls before or after they take effect, and goes on using the hold.

@@ -328,5 +328,5 @@ func (s *suite) plant(t *testing.T, b bug) *library {
 	content, err := json.Marshal(map[string]any{"Replace": overlay})
 	must(t, err)
 	must(t, os.WriteFile(dir+".json", content, 0o600))
-	return goLibrary(t, "-overlay", dir+".json")
+	return goLibrary(t, root, "-overlay", dir+".json")
 }

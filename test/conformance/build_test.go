@@ -15,12 +15,7 @@ import (
 	"dlm/test/kit/gobuild"
 )
 
-const (
-	root                  = "../.."
-	oldRelease            = "d087ab7" // 0.2, too old for the libraries
-	previousRelease       = "38d67e4" // 0.3
-	releaseWithoutEndings = "07a4f9c" // 0.4
-)
+const root = "../.."
 
 // library is a client library with its driver.
 type library struct {
@@ -51,8 +46,7 @@ type suite struct {
 	sdk                       string // the directory with the libraries under test
 	server                    string
 	suspendShim, resolverShim string // libraries to preload
-	oldServer, previousServer string // "" with -short, or if the clone is too shallow
-	serverWithoutEndings      string // "" if the clone is too shallow
+	previousServer            string // of the last release; "" if the clone is too shallow
 	nodeProject               string // has the TypeScript library installed
 	javaClassPath             string // the driver and the library
 	esbuild                   string
@@ -71,7 +65,7 @@ func newSuite(t *testing.T) *suite {
 	}
 	s := &suite{dir: t.TempDir(), sdk: root + "/sdk"}
 	if *released != "" {
-		s.sdk = releasedSDK(t, *released)
+		s.sdk = checkOut(t, *released) + "/sdk"
 	}
 	if _, err := fmt.Sscanf(*seeds, "%d-%d", &s.firstSeed, &s.lastSeed); err != nil || s.lastSeed < s.firstSeed {
 		t.Fatalf("-seeds=%s: want A-B, such as 1-20 or 7-7", *seeds)
@@ -85,16 +79,12 @@ func newSuite(t *testing.T) *suite {
 	if len(names) > 0 || s.outside.has(callsLibc) {
 		s.suspendShim, s.resolverShim = buildShim(t, "suspend"), buildShim(t, "resolver")
 	}
-	s.server = filepath.Join(s.dir, "server")
-	goBuild(t, root, s.server, "./cmd/server")
-	if len(names) > 0 {
-		s.buildReleases(t)
-	}
-	s.reference = goLibrary(t)
+	s.buildServers(t, len(names) > 0)
+	s.reference = goLibrary(t, root)
 	for _, name := range names {
 		switch name {
 		case "go":
-			s.libraries = append(s.libraries, s.reference)
+			s.libraries = append(s.libraries, s.goUnderTest(t))
 		case "python", "asyncio":
 			s.libraries = append(s.libraries, pythonLibrary(t, name, copyOf(t, s.sdk+"/python/src/dlm")))
 		case "gevent", "eventlet":
@@ -116,7 +106,7 @@ func newSuite(t *testing.T) *suite {
 		must(t, err)
 		declared, err := d.capabilities(t.Context())
 		must(t, err)
-		l.capability = declared &^ s.missingInRelease(l)
+		l.capability = declared
 	}
 	for _, l := range s.libraries {
 		if l.has(hasFake) {
@@ -145,11 +135,6 @@ func shippedClients() []string {
 	return strings.Split(*clients, ",")
 }
 
-// isOfRelease reports whether -libraries has replaced a library with that of one of the releases.
-func (s *suite) isOfRelease(l *library, releases ...string) bool {
-	return l != s.reference && l.name != outsideName && slices.Contains(releases, *released)
-}
-
 // runtimes returns the libraries, and their variants other than the fakes.
 func (s *suite) runtimes() []*library {
 	return slices.DeleteFunc(slices.Concat(s.libraries, s.variants), func(l *library) bool { return l.fake })
@@ -161,9 +146,18 @@ func buildShim(t *testing.T, name string) string {
 	return shim
 }
 
-func goLibrary(t *testing.T, flags ...string) *library {
+// goUnderTest returns the reference, unless -libraries replaces it.
+func (s *suite) goUnderTest(t *testing.T) *library {
+	if *released == "" {
+		return s.reference
+	}
+	return goLibrary(t, filepath.Dir(s.sdk))
+}
+
+// goLibrary builds the driver and the library of a source tree.
+func goLibrary(t *testing.T, tree string, flags ...string) *library {
 	driver := filepath.Join(t.TempDir(), "driver")
-	goBuild(t, root, driver, "./test/conformance/drivers/go", flags...)
+	goBuild(t, tree, driver, "./test/conformance/drivers/go", flags...)
 	env := []string{"GOMAXPROCS=2"} // so that the number of threads does not depend on the machine
 	return (&library{name: "go", command: []string{driver}, env: env}).finish(t)
 }
@@ -225,34 +219,40 @@ func (s *suite) runtimeLibrary(t *testing.T, name string) *library {
 	return l
 }
 
-// releasedSDK returns the libraries of a release that test/compat/libraries has recorded.
-func releasedSDK(t *testing.T, release string) string {
+// commitOf returns the commit of a release that test/compat/libraries has recorded.
+func commitOf(t *testing.T, release string) string {
 	commit, err := os.ReadFile(filepath.Join(root, "test/compat/libraries", release, "commit"))
 	must(t, err)
-	return checkOut(t, strings.TrimSpace(string(commit))) + "/sdk"
+	return strings.TrimSpace(string(commit))
 }
 
-func checkOut(t *testing.T, commit string) string {
+// checkOut returns the source tree of a release.
+func checkOut(t *testing.T, release string) string {
 	dir := t.TempDir()
-	command(t, root, "bash", "-c", `set -o pipefail; git archive "$0" | tar -x -C "$1"`, commit, dir)
+	command(t, root, "bash", "-c", `set -o pipefail; git archive "$0" | tar -x -C "$1"`, commitOf(t, release), dir)
 	return dir
 }
 
-func (s *suite) buildReleases(t *testing.T) {
-	if !testing.Short() {
-		s.oldServer, s.previousServer = buildRelease(t, oldRelease), buildRelease(t, previousRelease)
+// buildServers builds the server under test, and if wanted that of the last release.
+func (s *suite) buildServers(t *testing.T, withPrevious bool) {
+	tree := root
+	if *releasedServers != "" {
+		tree = checkOut(t, *releasedServers)
 	}
-	s.serverWithoutEndings = buildRelease(t, releaseWithoutEndings)
+	s.server = buildServer(t, tree)
+	if !withPrevious {
+		return
+	}
+	last, commit, _ := strings.Cut(command(t, root, "scripts/lastrelease"), " ")
+	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() == nil {
+		s.previousServer = buildServer(t, checkOut(t, last))
+	}
 }
 
-// buildRelease returns the server of a release, or "" if the clone is too shallow.
-func buildRelease(t *testing.T, commit string) string {
-	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		return ""
-	}
-	dir := checkOut(t, commit)
-	goBuild(t, dir, "server", "./cmd/server")
-	return filepath.Join(dir, "server")
+func buildServer(t *testing.T, tree string) string {
+	server := filepath.Join(t.TempDir(), "server")
+	goBuild(t, tree, server, "./cmd/server")
+	return server
 }
 
 // goBuild leaves out paths, so that the build cache also serves sources in a temporary directory.

@@ -4,7 +4,6 @@ package conformance
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"dlm/test/conformance/protocol"
@@ -12,7 +11,9 @@ import (
 )
 
 // hasCalls reports whether a library has the calls of this file and of files_test.go.
-func (s *suite) hasCalls(l *library) bool { return l.has(hasAppends | laterCalls) }
+func (s *suite) hasCalls(l *library) bool {
+	return l.has(hasAppends | hasGroups | hasExtend | hasFiles | hasLookups)
+}
 
 func (s *suite) withCalls(libraries []*library) []*library {
 	return slices.DeleteFunc(slices.Clone(libraries), func(l *library) bool { return !s.hasCalls(l) })
@@ -160,35 +161,4 @@ func severalCancelled(r *run) {
 	close(late)
 	r.untilNoLocks("group/")
 	anchor.finish()
-}
-
-// callsOnOldCluster must get no locks one by one. The other calls work, or say why they do not.
-func (p *process) callsOnOldCluster(lock string) {
-	r, a := p.run, p.actor("calls", forever)
-	answered := func(got reply) bool {
-		advises := strings.Contains(strings.ToLower(got.Message), "upgrade")
-		r.require(got.Error == "" || advises, result, "the error does not say what to do: %s", got.Message)
-		return got.Error == ""
-	}
-	answered(a.ask(group(lock, lock+"/also")).expect(protocol.TooOld))
-	a.requireNoHold(lock, lock+"/also")
-	h := a.acquire(request{Lock: lock, HoldLimit: forever.Seconds()})
-	h.beginAppends(4, 0)("")
-	h.onFile("append", lock, "x").ok()
-	for _, c := range []struct {
-		call  *call
-		right func(reply) bool
-	}{
-		{a.lookUp(lock), func(got reply) bool { return slices.Equal(got.Holders, []string{a.name}) }},
-		{a.check(lock, h.grant.token), func(got reply) bool { return got.Held }},
-		{a.beginRead(lock), func(got reply) bool { return got.Value == "x" }},
-	} {
-		got := c.call.expect("", protocol.TooOld)
-		r.require(!answered(got) || c.right(got), result, "%s: got %+v", c.call.command.Op, got.Reply)
-	}
-	answered(h.extend(forever).expect("", protocol.TooOld))
-	if answered(h.onFile("delete", lock, "").expect("", protocol.TooOld)) {
-		a.requireFiles(lock, lock+".log")
-	}
-	h.finish()
 }

@@ -13,8 +13,7 @@ import (
 // cluster is server processes, and the runner's own connection to them.
 type cluster struct {
 	*rig.Cluster
-	admin    *client.Client
-	outdated bool // it began with a release whose history cannot tell how a hold ended
+	admin *client.Client
 }
 
 // clusterSpec describes a cluster. The options are those of the runner's client.
@@ -22,7 +21,7 @@ type clusterSpec struct {
 	program  string
 	programs []string // instead of program: one for each member, read when it starts
 	size     int
-	flags    []string
+	flags    []string // read when a member starts
 	options  []client.Option
 }
 
@@ -77,6 +76,5 @@ func (r *run) ownCluster(spec clusterSpec) {
 	c, err := spec.start(r.ctx, r.tempDir())
 	r.must(harness, err)
 	r.onExit(c.close)
-	c.outdated = spec.program != r.server
 	r.cluster = c
 }

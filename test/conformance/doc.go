@@ -39,5 +39,5 @@
 //
 // Each client in broken_test.go has one planted bug, and must fail the check that is meant for it. Those
 // in violations_test.go each break a rule of docs/protocol.md, whose own scenarios must catch them.
-// The flag -test.short skips those clients, and the servers of all but the last release.
+// The flag -test.short skips those clients.
 package conformance

@@ -13,7 +13,7 @@ var groupLocks = []string{"group/a", "group/b", "group/c", "group/d"}
 
 // drawnCalls plays a client that competes for groups of locks, and meanwhile works on files under a
 // lock of its own. It shares no draw, proxy or lock with the seed's other clients. So they get the
-// same faults with a released library, which lacks these calls.
+// same faults with a library that lacks these calls.
 func (p *process) drawnCalls(seed uint64) {
 	r, name := p.run, p.library.name+"/calls"
 	a := p.actor("calls", r.lease(shortLease))
@@ -38,7 +38,7 @@ func (p *process) drawnCalls(seed uint64) {
 
 // releasesAfterWrites reports whether a library orders a release after its hold's pending appends.
 func (s *suite) releasesAfterWrites(l *library) bool {
-	return l.has(ordersWrites) && s.hasCalls(l) && !s.isOfRelease(l, "0.6")
+	return l.has(ordersWrites) && s.hasCalls(l)
 }
 
 // drawnLastWrites plays a job that does not wait for its appends. Like drawnCalls, it shares nothing.

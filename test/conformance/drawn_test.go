@@ -90,7 +90,7 @@ func (a *actor) drawnRound(source *rand.Rand, mayCancel bool) {
 	asked.Wait = []*float64{nil, nil, new(1.0), try}[source.IntN(4)]
 	asked.Cancellable = source.IntN(2) == 0 && mayCancel
 	pause, appends := time.Duration(source.Int64N(int64(200*time.Millisecond))), source.IntN(3)
-	asked.AtLeast = a.minimumHold([]float64{0, 0, 0.2, 0.6}[source.IntN(4)])
+	asked.AtLeast = []float64{0, 0, 0.2, 0.6}[source.IntN(4)]
 	asked.Background = source.IntN(2) == 0 && a.run.releasesInBackground(a.process.library)
 	again := source.IntN(2) == 0 && asked.Background
 	waitAgain := []*float64{nil, try}[source.IntN(2)]
@@ -121,14 +121,6 @@ func (a *actor) drawnRound(source *rand.Rand, mayCancel bool) {
 		h.held()
 	}
 	h.send("release").expect("", protocol.Lost)
-}
-
-// minimumHold returns seconds, or 0 for the libraries of 0.3, which have no minimum hold time.
-func (a *actor) minimumHold(seconds float64) float64 {
-	if a.run.isOfRelease(a.process.library, "0.3") {
-		return 0
-	}
-	return seconds
 }
 
 // drawnService plays a process that holds one lock throughout, and runs jobs under others. A quorum is
@@ -175,7 +167,6 @@ func (p *process) drawnService(seed uint64) {
 func (a *actor) drawnJob(source *rand.Rand, lock string, background bool) {
 	asked := []request{{}, {Shared: true}, {Permits: 2}, {HoldLimit: a.ttl.Seconds() / 2}, {AtLeast: a.ttl.Seconds() / 2}}[source.IntN(5)]
 	asked.Lock, asked.Background = lock, background
-	asked.AtLeast = a.minimumHold(asked.AtLeast)
 	if asked.HoldLimit > 0 {
 		a.ask(asked).outcome("", protocol.Lost) // the limit can pass before the grant arrives
 		return

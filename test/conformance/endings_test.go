@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"dlm/client"
 	"dlm/test/conformance/protocol"
 	"dlm/test/conformance/proxy"
 	"dlm/test/kit/rig"
@@ -161,57 +160,4 @@ func earlyNotice(r *run) {
 	a.proxy.SetRule(nil)
 	close(late)
 	h.send("release").expect(protocol.Lost)
-}
-
-// withoutEndings uses a release whose server knows neither a minimum hold time nor a declared loss. A
-// library has to find that out with its first lock, and make up for both.
-func withoutEndings(program func(*run) string) func(*run) {
-	return func(r *run) {
-		r.ownCluster(clusterSpec{program: program(r), size: 1})
-		together(r, r.librariesWith(speaksHTTP), func(l *library) {
-			r.join(l).keepByTTL(l.name + "/kept")
-			r.join(l).delayAfterLimit(l.name + "/limited")
-			if r.releasesInBackground(l) {
-				r.join(l).actor("again", forever).tryAgain(l.name+"/again", 3)
-			}
-			if r.hasCalls(l) {
-				r.join(l).callsOnOldCluster(l.name + "/calls")
-			}
-		})
-	}
-}
-
-func (p *process) keepByTTL(lock string) {
-	const least = forever / 2
-	r, a := p.run, p.actor("job", 0) // the default TTL is shorter
-	h := a.acquire(request{Lock: lock, AtLeast: least.Seconds()})
-	h.release()
-	session := r.sessionOf(h)
-	r.require(r.ttlOf(session) >= least, result, "the lock of %s would not outlast an exit", a.name)
-	ctx, cancel := r.bounded(harness)
-	defer cancel()
-	r.must(harness, r.cluster.admin.RevokeSession(ctx, session, client.RevokeNow()))
-}
-
-func (p *process) delayAfterLimit(lock string) {
-	const delay = 2 * time.Second
-	r, a := p.run, p.actor("limited", p.run.lease(shortLease))
-	limit, before := r.lease(3*time.Second), time.Now()
-	h := a.acquire(request{Lock: lock, HoldLimit: limit.Seconds(), LockDelay: delay.Seconds()})
-	h.send("lost").ok()
-	h.send("release").expect(protocol.Lost)
-	next := a.acquire(request{Lock: lock})
-	r.require(next.grant.reported.Sub(before) >= limit*3/4+delay, result, "%s has skipped its lock-delay", a.name)
-	next.release()
-}
-
-func (r *run) ttlOf(session uint64) time.Duration {
-	ctx, cancel := r.bounded(harness)
-	defer cancel()
-	for s, err := range r.cluster.admin.Sessions(ctx) {
-		if r.must(harness, err); s.GetSession() == session {
-			return time.Duration(s.GetTtlNanos())
-		}
-	}
-	return 0
 }

@@ -52,7 +52,7 @@ func judgeRecord(g grant, told account, record *dlmv1.EndedHold) error {
 // account returns how the hold ended, unless any record would be true.
 func (h *hold) account() (told account, known bool) {
 	a := h.actor
-	if h.forgotten || *released != "" && a.process.library != a.run.reference {
+	if h.forgotten {
 		return 0, false
 	}
 	if h.ending != nil && h.ending.last.Error == protocol.Lost && h.ending.last.Held {
@@ -84,9 +84,6 @@ func (r *run) records() map[uint64]*dlmv1.EndedHold {
 
 // checkHistory must follow the end of all holds.
 func (r *run) checkHistory() {
-	if r.cluster.outdated {
-		return
-	}
 	records := r.records()
 	for _, h := range r.holds {
 		told, known := h.account()

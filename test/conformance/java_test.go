@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,17 +15,10 @@ var quickJVM = []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:
 // addJava builds one jar with the driver and the library. Maven works in the checkout, so that it
 // compiles the generated messages only once, and installs nothing.
 func (s *suite) addJava(t *testing.T) {
-	if _, err := os.Stat(s.sdk + "/java"); *released != "" && os.IsNotExist(err) {
-		fmt.Printf("skipping java: release %s has no Java library\n", *released)
-		return
-	}
 	module := filepath.Join(s.sdk, "../test/conformance/drivers/java")
 	if *released != "" { // today's driver, as for the other languages
 		must(t, os.RemoveAll(module+"/src"))
 		must(t, os.CopyFS(module+"/src", os.DirFS("drivers/java/src")))
-	}
-	if *released == "0.8" { // it has no fake
-		must(t, os.Remove(module+"/src/main/java/dlm/conformance/FakeDriver.java"))
 	}
 	command(t, s.sdk+"/java", "env", "MAVEN_OPTS="+strings.Join(quickJVM, " ")+" "+os.Getenv("MAVEN_OPTS"),
 		"mvn", "--batch-mode", "--quiet", "-Pconformance", "--projects", ":dlm-conformance", "--also-make", "-Dmaven.test.skip", "package")

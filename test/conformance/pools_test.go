@@ -66,7 +66,7 @@ func (r *run) untilUnused(lock string) {
 	})
 }
 
-// semaphoreInPool defines a pool under clients that know nothing of pools, as with -libraries=0.6.
+// semaphoreInPool defines a pool under clients that take it for a semaphore.
 func semaphoreInPool(r *run) {
 	a := r.join(r.library).actors(3)
 	take := func(weight uint64) request { return request{Lock: "gpus", Permits: 2, Weight: weight} }

@@ -12,18 +12,19 @@ import (
 )
 
 var (
-	enabled       = flag.Bool("conformance", false, "run the suite, which needs Python, Node, Maven and a C compiler")
-	describe      = flag.Bool("scenarios", false, "list what each scenario does, and run none")
-	long          = flag.Bool("long", false, "hold 5,000 locks for a minute, add the slower checks, and print measurements")
-	seeds         = flag.String("seeds", "1-2", "the seeds of the drawn faults, as A-B")
-	clients       = flag.String("clients", "go,python,asyncio,gevent,eventlet,typescript,bun,deno,java", "the clients to test")
-	outside       = flag.String("driver", "", "judge the driver that this shell command starts, and no other client unless -clients is set")
-	uncited       = flag.Bool("uncited", false, "give -driver also the scenarios that no rule of the protocol cites, and the drawn faults")
-	leastFeatures = flag.Bool("least-features", false, "let each scenario use only those features of -driver that it needs")
-	released      = flag.String("libraries", "", "test the Python, TypeScript and Java libraries of this release, such as 0.3, instead of today's")
-	outcomes      = flag.String("outcomes", "", "give each scenario one attempt, and append its name and failure to this file")
-	seedsAtOnce   = flag.Int("at-once", 3, "how many seeds run at the same time")
-	traceLines    = flag.Int("trace", 60, "the number of commands, replies and faults to print after a failure")
+	enabled         = flag.Bool("conformance", false, "run the suite, which needs Python, Node, Maven and a C compiler")
+	describe        = flag.Bool("scenarios", false, "list what each scenario does, and run none")
+	long            = flag.Bool("long", false, "hold 5,000 locks for a minute, add the slower checks, and print measurements")
+	seeds           = flag.String("seeds", "1-2", "the seeds of the drawn faults, as A-B")
+	clients         = flag.String("clients", "go,python,asyncio,gevent,eventlet,typescript,bun,deno,java", "the clients to test")
+	outside         = flag.String("driver", "", "judge the driver that this shell command starts, and no other client unless -clients is set")
+	uncited         = flag.Bool("uncited", false, "give -driver also the scenarios that no rule of the protocol cites, and the drawn faults")
+	leastFeatures   = flag.Bool("least-features", false, "let each scenario use only those features of -driver that it needs")
+	released        = flag.String("libraries", "", "test the libraries of this release, such as 0.11, instead of today's")
+	releasedServers = flag.String("servers", "", "use the servers of this release, such as 0.11, instead of today's")
+	outcomes        = flag.String("outcomes", "", "give each scenario one attempt, and append its name and failure to this file")
+	seedsAtOnce     = flag.Int("at-once", 3, "how many seeds run at the same time")
+	traceLines      = flag.Int("trace", 60, "the number of commands, replies and faults to print after a failure")
 )
 
 // job is a scenario for one library or all of them, with the outcome that it must have.
@@ -90,20 +91,19 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 	if *long {
 		joint, selected = slices.Concat(joint, measurements), slices.Concat(longScenarios, selected)
 	}
-	servers := map[string]string{
-		"old-server": s.oldServer, "rolling-upgrade": s.previousServer,
-		"without-batches": s.previousServer, "without-endings": s.serverWithoutEndings,
-	}
 	for _, sc := range joint {
-		if server, needed := servers[sc.name]; needed && server == "" {
-			fmt.Printf("skipping %s: -short, or this clone lacks the release's commit (git fetch --unshallow gets it)\n", sc.name)
+		if (sc.name == "old-server" || sc.name == "rolling-upgrade") && s.previousServer == "" {
+			fmt.Printf("skipping %s: this clone lacks the last release's commit (git fetch --unshallow gets it)\n", sc.name)
 			continue
+		}
+		if sc.name == "old-server" && *released != "" {
+			continue // a release serves the formats of its own servers
 		}
 		jobs = append(jobs, job{name: "all/" + sc.name, play: sc.play})
 	}
 	for _, sc := range selected {
 		for _, l := range slices.Concat(s.libraries, s.variants) {
-			if sc.appliesTo(l) && !s.isKnownToFail(l, sc) {
+			if sc.appliesTo(l) {
 				jobs = append(jobs, job{name: l.name + "/" + sc.name, library: l, play: sc.play})
 			}
 		}

@@ -33,7 +33,7 @@ _ERRORS = [
     (dlm.Unavailable, "unavailable"),
     ((dlm.AccessDenied, dlm.TLSError), "refused"),
     (dlm.ServerTooOld, "too_old"),
-    (getattr(dlm, "NotFound", ()), "not_found"),  # the released libraries run here too
+    (dlm.NotFound, "not_found"),
     (dlm.InvalidArgument, "invalid"),
     (BaseException, "other"),
 ]

@@ -28,7 +28,7 @@ const ERRORS = [
   [dlm.AccessDeniedError, "refused"],
   [dlm.TlsError, "refused"],
   [dlm.ServerTooOldError, "too_old"],
-  [dlm.NotFoundError ?? class {}, "not_found"], // an older library lacks it
+  [dlm.NotFoundError, "not_found"],
   [dlm.InvalidArgumentError, "invalid"],
   [Object, "other"],
 ];
@@ -39,7 +39,7 @@ const fake = process.env.USE_FAKE && new (await import("dlm-client/testing")).Fa
 // On Linux, a write to a pipe is synchronous.
 const reply = ({ id }, fields) => process.stdout.write(`${JSON.stringify({ id, ...fields })}\n`);
 
-/** Leaves out what is not asked for, because an older library may not know the option. */
+/** Leaves out what is not asked for, so that the library's defaults apply. */
 function optionsOf({ ttl, wait, shared, permits, pool, weight, at_least, hold_limit, lock_delay, release_in_background, options }) {
   const durations = { ttlMs: ttl, waitMs: wait, atLeastMs: at_least, holdLimitMs: hold_limit, lockDelayMs: lock_delay };
   const all = { mode: shared && "shared", permits, pool, weight, ifAvailable: wait === 0, releaseInBackground: release_in_background };

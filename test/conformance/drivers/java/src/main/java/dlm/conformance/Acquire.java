@@ -37,8 +37,7 @@ final class Acquire {
             case "wait" -> request.waitAtMost(command.duration(field));
             case "shared" -> request.shared();
             case "weight" -> request.weight(Math.toIntExact(command.number(field)));
-            case "select" ->
-                (LockRequest) Newer.call(LockRequest.class, request, "select", command.text(field));
+            case "select" -> request.select(command.text(field));
             case "at_least" -> request.holdAtLeast(command.duration(field));
             case "hold_limit" -> request.holdLimit(command.duration(field));
             case "lock_delay" -> request.lockDelay(command.duration(field));

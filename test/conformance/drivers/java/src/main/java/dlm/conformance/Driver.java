@@ -146,11 +146,9 @@ public class Driver {
       case "cancel" -> requireNonNull(acquires.get(command.number("hold"))).cancel();
       case "held" -> reply.put("held", hold(command).isHeld());
       case "slots" -> reply.put("slots", hold(command).slots());
-      case "named_slots" ->
-          reply.put("named_slots", Newer.call(Hold.class, hold(command), "namedSlots"));
-      case "mark_clean" -> Newer.call(Hold.class, hold(command), "markClean");
-      case "mark_disabled" ->
-          Newer.call(Hold.class, hold(command), "markDisabled", command.text("text"));
+      case "named_slots" -> reply.put("named_slots", hold(command).namedSlots());
+      case "mark_clean" -> hold(command).markClean();
+      case "mark_disabled" -> hold(command).markDisabled(command.text("text"));
       case "lost" -> awaitLoss(hold(command));
       case "append" ->
           reply.put(

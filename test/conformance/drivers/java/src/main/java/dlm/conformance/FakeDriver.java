@@ -8,7 +8,7 @@ import java.io.IOException;
 import java.util.Map;
 import java.util.concurrent.ExecutionException;
 
-/** The driver for the fake. It is separate, so that {@link Driver} builds with older releases. */
+/** The driver for the fake. */
 public final class FakeDriver extends Driver {
   private final FakeCluster fake = new FakeCluster();
 
@@ -40,13 +40,12 @@ public final class FakeDriver extends Driver {
       case "revoke" -> fake.revoke(name);
       case "expire" -> fake.lose(name);
       case "resize" -> fake.setPool(name, number);
-      case "apply" ->
-          Newer.call(FakeCluster.class, fake, "applyInventory", name, command.inventory());
+      case "apply" -> fake.applyInventory(name, command.inventory());
       case "disable" -> fake.disableSlot(name, number);
       case "enable" -> fake.enableSlot(name, number);
       case "remove" -> fake.removePool(name);
-      case "begin_outage" -> Newer.call(FakeCluster.class, fake, "beginOutage");
-      case "end_outage" -> Newer.call(FakeCluster.class, fake, "endOutage");
+      case "begin_outage" -> fake.beginOutage();
+      case "end_outage" -> fake.endOutage();
       case "read" -> reply.put("value", new String(fake.read(name), UTF_8));
       default -> super.perform(command, reply);
     }
