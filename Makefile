@@ -278,16 +278,16 @@ sqltest: ## test: test the SQL fencing recipe on private PostgreSQL and MariaDB 
 	@$(GO) -C test/sqlfencing test -count 1 -vet=off -run '$(RUN)' $(FLAGS)
 
 .PHONY: sdktest
-sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries (needs Python and Node): RELEASES=0.10; SHORT=1 skips the releases' own tests
-	@SHORT='$(SHORT)' RELEASES='$(RELEASES)' scripts/sdktest
+sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript libraries, and compare them with the last release (needs Python and Node)
+	@scripts/sdktest
 
 .PHONY: servicetest
 servicetest: build ## test: lint, type-check and test examples/python with Celery, Django and FastAPI (needs Python 3.11)
 	@scripts/servicetest
 
 .PHONY: javatest
-javatest: build ## test: lint and test the Java libraries, run their README's code, and compare them with their releases (needs Maven and two JDKs): FORMAT=1 RELEASES=0.10; SHORT=1 skips the releases' own tests
-	@GO='$(GO)' FORMAT='$(FORMAT)' SHORT='$(SHORT)' RELEASES='$(RELEASES)' scripts/javatest
+javatest: build ## test: lint and test the Java libraries, run their README's code, and compare them with the last release (needs Maven and two JDKs): FORMAT=1
+	@GO='$(GO)' FORMAT='$(FORMAT)' scripts/javatest
 
 .PHONY: frameworktest
 frameworktest: build ## test: run three copies of an application while copies are killed or cut off and the leader dies: RUN=Spring

@@ -53,7 +53,7 @@ jobs:
           distribution: temurin
           java-version: 17
           cache: maven
-      - run: make --keep-going sdktest javatest SHORT=1
+      - run: make --keep-going sdktest javatest
 
   # A job of its own, so that a new advisory does not hide the results of the tests.
   vulnerabilities:

@@ -23,7 +23,7 @@ type stubProject struct {
 
 func newStubProject(t *testing.T) stubProject {
 	p := stubProject{t, t.TempDir()}
-	for _, name := range []string{"scripts/release", "scripts/goenv", "scripts/buf"} {
+	for _, name := range []string{"scripts/release", "scripts/goenv", "scripts/buf", "scripts/lastrelease"} {
 		text, err := os.ReadFile(filepath.Join("../..", name))
 		if err != nil {
 			t.Fatal(err)
@@ -40,9 +40,8 @@ func newStubProject(t *testing.T) stubProject {
 	p.write("test/search/kept", "")
 	p.write("tools/go.mod", "require (\n\tgithub.com/bufbuild/buf v1.2.3 // indirect\n)\n")
 	p.write(".gitignore", "bin\n")
-	p.write("test/compat/libraries/8.9/commit", "")
-	p.write("test/compat/libraries/8.10/commit", "")
-	for _, name := range []string{"bin/make", "bin/go", ".ci/run", ".ci/install", "test/compat/libraries/run", "test/compat/libraries/java"} {
+	p.write("test/compat/libraries/8.10/commit", "1234567\n")
+	for _, name := range []string{"bin/make", "bin/go", ".ci/run", ".ci/install"} {
 		p.write(name, stubTool)
 	}
 	p.commit()
@@ -161,11 +160,11 @@ make wholecluster SEEDS=700-70018
 func TestReleaseSkipsOnlyWhatCIHasPassed(t *testing.T) {
 	p := newStubProject(t)
 	_, calls := p.run(0, "scripts/release libraries longtest")
-	p.requireAll(calls, "sdktest javatest RELEASES=8.10\n", "libraries/java 8.9\n", "make longtest\n")
+	p.requireAll(calls, "sdktest javatest\n", "-libraries=8.10\n", "-servers=8.10\n", "make longtest\n")
 
 	p.commit()
 	_, calls = p.run(0, "scripts/release ci libraries longtest")
-	if strings.Contains(calls, "8.10") || strings.Contains(calls, "make longtest\n") {
+	if strings.Contains(calls, "sdktest") || strings.Contains(calls, "make longtest\n") {
 		t.Errorf("it repeats a part of CI:\n%s", calls)
 	}
 }

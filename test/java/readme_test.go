@@ -23,7 +23,10 @@ import (
 	"dlm/test/kit/rig"
 )
 
-var enabled = flag.Bool("java", false, "run the test, which needs make build and mvn install")
+var (
+	enabled = flag.Bool("java", false, "run the test, which needs make build and mvn install")
+	readme  = flag.String("readme", "../../sdk/java/README.md", "the page whose code is run, such as that of a release")
+)
 
 const ttl = 15 * time.Second
 
@@ -50,7 +53,7 @@ func run(t *testing.T, cmd *exec.Cmd) string {
 
 func blocks(t *testing.T, language string) (all []string) {
 	block := regexp.MustCompile("(?ms)^```" + language + "\n(.*?)^```$")
-	for _, m := range block.FindAllStringSubmatch(read(t, "../../sdk/java/README.md"), -1) {
+	for _, m := range block.FindAllStringSubmatch(read(t, *readme), -1) {
 		all = append(all, m[1])
 	}
 	return all

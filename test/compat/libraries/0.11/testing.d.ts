@@ -1,4 +1,4 @@
-// The declarations of dlm-client/testing in release 0.10.
+// The declarations of dlm-client/testing in release 0.11.
 import { Client } from "./typescript";
 export declare class Fake {
     constructor({ appendBytes }?: {

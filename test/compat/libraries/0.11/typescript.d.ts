@@ -1,4 +1,4 @@
-// The declarations of release 0.10, without comments and private members.
+// The declarations of release 0.11, without comments and private members.
 type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
 type Selecting = {
     select: string;
