@@ -93,11 +93,11 @@ func (p stubProject) requireAll(text string, parts ...string) {
 
 func TestReleaseResumes(t *testing.T) {
 	p := newStubProject(t)
-	out, first := p.run(1, "FAIL_AT='conformance|memory' scripts/release")
+	out, first := p.run(1, "FAIL_AT='conformance$|memory' scripts/release")
 	_, report, _ := strings.Cut(out, "These have failed")
 	p.requireAll(report, "conformance.failed.log", "memory.failed.log")
 	p.requireAll(out, "make release: not yet passed in this clone: libraries memory\n")
-	p.requireAll(first, "libraries/run 8.9\n", "make kubetest\n")
+	p.requireAll(first, "-libraries=8.10\n", "make kubetest\n")
 	if regexp.MustCompile("make (sim|wholecluster|mutants|regressions|bench)").MatchString(first) {
 		t.Errorf("a release must neither search nor measure, but called:\n%s", first)
 	}
