@@ -57,5 +57,8 @@ func TestHoldReleasedInTwoPlaces(t *testing.T) {
 	s.flush()
 	s.e.Unlock(s.now, 0, session, "a", 6)
 	s.logged(session, s.requests()[0], &dlmv1.Answer{})
-	s.lock(session, "a", 7)
+	s.e.Lock(s.now, 0, session, &dlmv1.Acquire{Lock: "a", WaitNanos: new(uint64)})
+	if r := s.requests(); len(r) != 1 || r[0].GetAcquire() == nil {
+		t.Errorf("got %v, want a try, which is sent only if the session no longer has the lock", r)
+	}
 }
