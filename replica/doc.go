@@ -53,7 +53,10 @@
 //	placement   which members vote, whether one may leave or lead, and when leadership moves
 //	failure     measured timeouts, which members respond, and when to campaign
 //	digest      comparison of lock table hashes; the source of a verified snapshot
-//	rollback    where tokens continue after a restart, which may have been from an older copy
+//	checkpoint  when all members take a snapshot for that comparison
+//	rollback    where tokens continue after a restart, and which members have entries that were lost
+//	handover    the steps of a leader that stops, and of its successor
+//	probe       the messages that show a stalled leader whether another member could commit
 //	files       the file goroutine's queue: writes, reads, repairs and removals of data files
 //	space       the disk's free space and level, and the requests that are refused for lack of it
 //	capacity    what the other members' disks have left for appends

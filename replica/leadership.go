@@ -36,7 +36,7 @@ func (n *Node) campaignIfSoleVoter() {
 func (n *Node) startLeading(term uint64) {
 	n.leading = true
 	n.initWriteVersion()
-	n.chooseFloor(term)
+	n.rollback.Lead(n.now, term)
 	n.front.Lead(n.now)
 
 	// Resume cluster time from the last applied stamp. Deadlines are in cluster time, so each lease
@@ -65,7 +65,9 @@ func (n *Node) stopLeading() {
 		return
 	}
 	n.leading = false
-	n.disconnectClients()
+	if n.handover.LeadershipEnded(n.now, n.front.Streams()) {
+		n.front.Mute(true)
+	}
 	n.proposed = proposals{}
 	n.members.changeInFlight = false
 	// The operator repeats a removal at the new leader. Two members that each remembered their own

@@ -58,7 +58,7 @@ func (n *Node) sendRaft(m *raftpb.Message) {
 		n.fail(fmt.Errorf("replica: %w", err))
 		return
 	}
-	message := &dlmv1.PeerMessage{Raft: data, Committed: n.commitHint(m), History: n.history(m)}
+	message := &dlmv1.PeerMessage{Raft: data, Committed: n.commitHint(m), History: n.rollback.History(m)}
 	n.queueFrame(PeerFrame{To: m.GetTo(), Bulk: isBulk(m)}, message)
 }
 
@@ -111,7 +111,7 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 			n.reservation.size = int(m.GetPong().GetConnections())
 		}
 	case m.GetProbe() != nil:
-		n.forwardProbe(m.GetProbe())
+		n.probes.Receive(m.GetProbe(), n.mayCampaign())
 	case m.GetBehind() != nil:
 		n.handleBehind(from, m.GetBehind())
 	case m.GetPull() != nil:
@@ -124,7 +124,7 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 	case m.GetReport() != nil:
 		n.handleReport(from, m.GetReport())
 	case m.GetSucceed():
-		n.handleSucceed(from)
+		n.succession.Named(n.now, from)
 	case m.GetRemoved() != nil:
 		n.handleRemoved(from, m.GetRemoved())
 	case m.GetStale() != nil:
@@ -145,7 +145,7 @@ func (n *Node) receiveRaft(from uint64, data []byte, h *dlmv1.PeerHistory) {
 			ErrRolledBack, memberid.Format(from), commit, n.log.last))
 		return
 	}
-	if !n.mayStep(m, h) {
+	if !n.rollback.MayStep(m, h) {
 		return
 	}
 	if n.log.full && m.GetType() == raftpb.MessageType_MsgApp {

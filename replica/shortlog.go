@@ -33,18 +33,6 @@ func (n *Node) snapshotCost() uint64 {
 	return max(n.snap.size, synced*wal.FileBytes)
 }
 
-// earlyCheckpointDue is earlySnapshotDue for the leader of a cluster.
-func (n *Node) earlyCheckpointDue() bool {
-	s := &n.snap
-	if n.now < n.checkpoints.behindUntil {
-		return false // a new snapshot would make a download start over
-	}
-	if s.taking() && s.since.onDisk() < s.covers.onDisk() {
-		return false // the members have not agreed yet, so each attempt gets twice as long
-	}
-	return n.earlySnapshotDue()
-}
-
 // retention divides the applied entries into the intervals that snapshots would have without early
 // ones. The last complete interval and the present one stay in memory.
 type retention struct {
@@ -62,7 +50,7 @@ func (n *Node) retain(size logSize) {
 	if n.now >= r.beganAt+n.cfg.CompareEvery {
 		enough /= 4
 	}
-	if n.now < n.checkpoints.downloadUntil {
+	if n.checkpoints.Downloading(n.now) {
 		// After its download, a member gets a whole interval to fetch the entries since the snapshot.
 		r.expired, r.began = min(r.expired, n.snap.index), min(r.began, n.snap.index)
 		enough = n.overlongLog()

@@ -12,10 +12,13 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/internal/memberid"
+	"dlm/replica/internal/checkpoint"
 	"dlm/replica/internal/digest"
 	"dlm/replica/internal/failure"
 	"dlm/replica/internal/files"
 	"dlm/replica/internal/frontend"
+	"dlm/replica/internal/probe"
+	"dlm/replica/internal/rollback"
 	"dlm/replica/internal/space"
 	"dlm/wal"
 )
@@ -104,7 +107,15 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		n.log.synced = rec.Entries[k-1].GetIndex()
 	}
 	n.log.last, n.log.lastConfChange = n.log.synced, n.log.synced
-	n.rollback.recovered = n.log.last
+	n.recoveredTo = n.log.last
+	n.rollback = rollback.NewGuard(rollback.Config{
+		Self: cfg.MemberID, Core: c, Log: storage, Recovered: n.recoveredTo,
+		WallMillis: cfg.WallMillis, Warn: cfg.ObserveRollback,
+	}, rollbackHost{n})
+	n.probes = probe.Relay{
+		Self: cfg.MemberID, Log: storage, AppendBytes: maxAppendMessage,
+		Monitor: &n.members.monitor, Send: n.sendProbe,
+	}
 	n.members.successors = map[uint64]uint64{}
 	n.members.joining, n.members.leaving = map[uint64]*dlmv1.Member{}, map[uint64]bool{}
 	n.members.addedAt = map[uint64]time.Duration{}
@@ -115,7 +126,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 	n.snap.index, n.snap.size = rec.Snapshot.Index, uint64(len(rec.Snapshot.Data))
 	n.snap.since.markers = uint64(max(rec.Report.Frames-rec.Report.Entries-rec.Report.Overwritten, 0))
 	n.retention.beganAt = now
-	n.checkpoints.start(now)
+	n.checkpoints = checkpoint.New(now, cfg.CompareEvery, reportEvery)
 	n.snap.deletedFiles = c.DeletedFiles()
 	if opened := rec.Opened; opened != (wal.Opened{}) {
 		opened.Space.Files, opened.Space.FileBytes = c.FileTotals() // the store has yet to recover them

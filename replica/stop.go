@@ -4,7 +4,7 @@ package replica
 // until Idle returns true.
 //
 // The node refuses new requests with REASON_UNAVAILABLE. A leader with other voters first transfers
-// leadership (handover.go). It accepts requests until then, and the clients send those that remain
+// leadership (package handover). It accepts requests until then, and the clients send those that remain
 // unanswered to the new leader.
 func (n *Node) Stop() {
 	n.stopped, n.stoppedAt = true, n.now

@@ -108,8 +108,20 @@ var rules = []rule{
 		ours: []string{api, "dlm/core"}, theirs: []string{raft + "/raftpb"}, pure: true,
 	},
 	{
-		pkg: "dlm/replica/internal/rollback", why: "the token floor is a function of the votes; the node reads the clock",
-		ours: []string{"dlm/core"}, pure: true,
+		pkg: "dlm/replica/internal/rollback", why: "it judges votes and acknowledgements by the log; the node sends and steps messages",
+		ours: []string{memberid, api, "dlm/core"}, theirs: []string{raft, raft + "/raftpb"}, pure: true,
+	},
+	{
+		pkg: "dlm/replica/internal/checkpoint", why: "it schedules checkpoints by a description of the log; the node takes the snapshots",
+		pure: true,
+	},
+	{
+		pkg: "dlm/replica/internal/handover", why: "it times the steps; the node carries them out",
+		pure: true,
+	},
+	{
+		pkg: "dlm/replica/internal/probe", why: "it forwards probes by the member's own log; placement decides what they mean",
+		ours: []string{api, "dlm/replica/internal/placement"}, theirs: []string{raft}, pure: true,
 	},
 	{
 		pkg: "dlm/replica/internal/capacity", why: "it adds up appends and reports; the node measures the disk",
