@@ -89,7 +89,7 @@ func (w *workshop) overlay(m *mutant, dir string) (string, error) {
 			if err != nil {
 				return "", fmt.Errorf("does not apply: %w", err)
 			}
-			text, err := m.apply(file, string(b))
+			text, err := m.applyInPlace(file, string(b))
 			if err != nil {
 				return "", err
 			}
@@ -123,11 +123,15 @@ func (w *workshop) build(ctx context.Context, m *mutant, pkg string) (string, er
 	if pkg == simulator {
 		args = []string{"build", "-buildvcs=false"}
 	}
-	args = append(args, "-ldflags=-s -w", "-overlay", overlay, "-o", binary, pkg)
+	self, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	args = append(args, "-ldflags=-s -w", "-toolexec", "'"+self+"'", "-overlay", overlay, "-o", binary, pkg)
 	cmd := exec.CommandContext(ctx, w.goTool, args...)
 	cmd.Dir = w.root
 	// Compiling takes most of a mutant's time, and the compiler's garbage collector a quarter of that.
-	cmd.Env = append(os.Environ(), "GOGC=400")
+	cmd.Env = append(os.Environ(), "GOGC=400", archivesVariable+"="+w.dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("does not compile: %w\n%s", err, out)
 	}

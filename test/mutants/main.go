@@ -29,6 +29,7 @@ import (
 )
 
 func main() {
+	runAsToolexec()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	ok, err := mainErr(ctx)
