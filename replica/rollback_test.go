@@ -250,7 +250,7 @@ func TestNewerCopyWithALaterSnapshotIsNotElected(t *testing.T) {
 	revertWithCompactedCopy(t).wantNewerCopyNotElected()
 }
 
-// A member of release 0.3 sends no history, so only its acknowledgement gives it away.
+// Without a history, only its acknowledgement gives the member away.
 func TestAcknowledgementBeyondTheLogDoesNotCount(t *testing.T) {
 	g := revertWithNewerCopy(t, 0, 1)
 	g.alter = func(_ uint64, data []byte) []byte {

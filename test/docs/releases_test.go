@@ -8,7 +8,7 @@ import (
 )
 
 // releasesPages are the only pages that may name releases and commits.
-var releasesPages = []string{"CHANGELOG.md", "docs/upgrading.md", "docs/upgrading-older.md"}
+var releasesPages = []string{"CHANGELOG.md", "docs/upgrading.md"}
 
 // exampleCommit is no real commit. It appears in sample output.
 const exampleCommit = "1a2b3c4"
