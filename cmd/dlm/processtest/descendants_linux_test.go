@@ -76,7 +76,7 @@ func startEscapes(t *testing.T, addr string, ttl time.Duration, script string) (
 	t.Helper()
 	for range lossTries {
 		dir = t.TempDir()
-		p = start(t, addr, "lock", "a", "--ttl", ttl.String(), "--", "bash", "-c", "cd "+dir+"; "+script+"\nwait")
+		p = start(t, addr, "lock", "a", "--ttl", ttl.String(), "--kill-after", "2s", "--", "bash", "-c", "cd "+dir+"; "+script+"\nwait")
 		for name := range escapes {
 			ready := exists(filepath.Join(dir, name, "ready"))
 			waitFor(t, name, func() bool { return ready() || p.exited() })

@@ -26,6 +26,7 @@ var jobFiles = map[string]string{
 	"worker": `exec 9>$1.alive 3<>pause; flock 9
 		trap 'echo >>$1.terms' TERM; : >$1.ready
 		until test -e stop || test $2 = obedient -a -s $1.terms || test $2 = finite -a -e exiting; do read -t 0.05 -u 3; done
+		test $2 = finite && read -t 1.5 -u 3
 		for i in 1 2 3 4 5 6 7 8; do read -t 0.05 -u 3; done
 		: >$1.clean`,
 	"launcher": `trap 'sleep 0.2; kill -TERM $worker; wait $worker; exit' TERM
@@ -86,8 +87,12 @@ type drawnJob struct {
 	terminal, spareDaemons bool
 	// stubborn: its workers ignore SIGTERM, and --kill-after is short. Else no deadline is ever near.
 	stubborn bool
-	workers  []workerKind
-	script   string
+	// For a job that exits: its code, and whether --linger stops its workers. After any other success,
+	// they end by themselves.
+	code    int
+	lingers bool
+	workers []workerKind
+	script  string
 }
 
 func drawJob(seed uint64) drawnJob {
@@ -96,6 +101,8 @@ func drawJob(seed uint64) drawnJob {
 	j := drawnJob{ending: endings[r.IntN(len(endings))], spareDaemons: r.IntN(4) == 0}
 	j.terminal = j.ending == jobInterrupted || r.IntN(3) == 0
 	j.stubborn = j.ending != jobOrphaned && r.IntN(4) == 0
+	j.code = []int{0, 0, 0, 4, 130}[r.IntN(5)]
+	j.lingers = j.ending == jobExits && r.IntN(4) == 0
 	lines := []string{`echo $PPID >holder`}
 	add := func(from []string, most int) {
 		for _, i := range r.Perm(len(from))[:r.IntN(most+1)] {
@@ -114,8 +121,10 @@ func drawJob(seed uint64) drawnJob {
 		j.workers = append(j.workers, kind)
 	}
 	if j.ending == jobExits {
-		add(jobEpilogues, 2)
-		lines = append(lines, fmt.Sprintf(": >exiting; exit %d", []int{0, 0, 4, 130}[r.IntN(4)]))
+		if j.isAwaited() { // otherwise a slow machine could cut them short
+			add(jobEpilogues, 2)
+		}
+		lines = append(lines, fmt.Sprintf(": >exiting; exit %d", j.code))
 	} else {
 		lines = append(lines, `: | bash -c 'exec 3<>pause; : >ready; read -t 600 -u 3'`)
 	}
@@ -128,9 +137,12 @@ func drawJob(seed uint64) drawnJob {
 	return j
 }
 
+// isAwaited reports whether dlm waits for what the command leaves.
+func (j drawnJob) isAwaited() bool { return j.ending == jobExits && j.code == 0 && !j.lingers }
+
 func (j drawnJob) behavior(k workerKind) string {
 	switch {
-	case j.ending == jobExits && k.nested && k.daemon:
+	case j.isAwaited() && (!k.daemon || k.launched), j.ending == jobExits && k.nested && k.daemon:
 		return "finite" // dlm waits for it
 	case j.stubborn:
 		return "stubborn"
@@ -140,7 +152,7 @@ func (j drawnJob) behavior(k workerKind) string {
 
 // hasDeadline reports whether a slow machine could let SIGKILL come before a worker has stopped.
 func (j drawnJob) hasDeadline() bool {
-	return j.stubborn || j.ending == jobExits || j.ending == jobInterrupted
+	return j.stubborn || j.ending == jobInterrupted
 }
 
 // survives says whether a worker is still running when the next holder starts, by the table in
@@ -152,9 +164,7 @@ func (j drawnJob) survives(k workerKind) (survives, known bool) {
 	case j.ending.isLoss() && !j.spareDaemons:
 		return false, true
 	case k.daemon && k.launched:
-		return false, !j.hasDeadline()
-	case j.ending == jobExits:
-		return k.daemon || k.otherGroup, true
+		return false, !j.hasDeadline() || j.isAwaited()
 	}
 	return k.daemon, true
 }

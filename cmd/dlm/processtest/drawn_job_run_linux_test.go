@@ -40,11 +40,10 @@ func TestDrawnJobs(t *testing.T) {
 			}
 			t.Parallel()
 			j := drawJob(seed)
-			j.spareDaemons = j.spareDaemons && *jobsBin == "" // 0.5 lacks the flag
 			t.Cleanup(func() {
 				if t.Failed() {
-					t.Logf("make jobtest SEEDS=%d-%[1]d: a job that %s; terminal: %t, --spare-daemons: %t\n%s",
-						seed, j.ending, j.terminal, j.spareDaemons, j.script)
+					t.Logf("make jobtest SEEDS=%d-%[1]d: a job that %s; terminal: %t, --spare-daemons: %t, --linger: %t\n%s",
+						seed, j.ending, j.terminal, j.spareDaemons, j.lingers, j.script)
 				}
 			})
 			got := runJob(t, addr, j, fmt.Sprint("job", seed))
@@ -76,7 +75,9 @@ func checkTable(t *testing.T, j drawnJob, got jobResult) {
 			t.Errorf("worker %d got %d SIGTERMs", i, got.terms[i])
 		case survives && got.terms[i] > 0:
 			t.Errorf("worker %d is not part of the job, but got SIGTERM", i)
-		case !survives && !got.clean[i] && (!j.hasDeadline() || j.behavior(k) == "finite"):
+		case j.isAwaited() && !survives && (got.terms[i] > 0 || !got.clean[i]):
+			t.Errorf("worker %d was stopped, although the job has succeeded", i)
+		case !survives && !got.clean[i] && !j.hasDeadline():
 			t.Errorf("worker %d had no time to stop", i)
 		}
 	}
@@ -137,6 +138,9 @@ func (r jobRun) tools() string {
 		r.lock, flags, again, flags)
 	if r.spareDaemons {
 		tools = strings.Replace(tools, "--ttl", "--spare-daemons --ttl", 1)
+	}
+	if r.lingers {
+		tools = strings.Replace(tools, "--ttl", "--linger 1s --ttl", 1)
 	}
 	if *jobsBin != "" {
 		tools += "PATH=" + *jobsBin + ":$PATH; "

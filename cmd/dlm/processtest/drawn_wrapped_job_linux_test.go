@@ -45,6 +45,7 @@ type wrappedJob struct {
 	drawnJob
 	command                           string
 	pipe, prompt, suspended, usesRoot bool
+	background                        bool // the command exits at once, and leaves the step
 }
 
 // nestedSteps run one after the other. The second waits for the first one's child, but not its daemon.
@@ -83,6 +84,11 @@ func drawWrappedJob(seed uint64) (j wrappedJob) {
 	if j.prompt {
 		j.script += []string{"", "stty -echo 2>/dev/null; "}[r.IntN(2)]
 		j.script += `read -r line; test "$line" = input || echo "the answer is $line" >out/prompt` + "\n"
+	}
+	if j.background = j.ending == jobExits && r.IntN(2) == 0; j.background {
+		j.script += "sh step >/dev/null 2>&1 &\n"
+		j.suspended = false
+		return j
 	}
 	// bash would ignore Ctrl-\.
 	j.script += `exec sh -c 'sh step; exit $?' >/dev/null 2>&1` + "\n"
@@ -158,6 +164,9 @@ func (j wrappedJob) run(r jobRun, seed uint64) {
 	waitFor(t, "the job's prompt and steps", exists(r.path("ready")))
 	if j.suspended {
 		r.suspendAndResume(keyboard)
+	}
+	if j.background {
+		start(t, r.addr, "lock", r.lock, "--wait", "3s", "--", "true").end(exitNotAcquired, "")
 	}
 	codes := r.endWrapped(keyboard)
 	waitFor(t, "the holder's exit", func() bool { return exists(r.path("status"))() || isClosed(exited) })

@@ -52,7 +52,7 @@ func TestSignalsReachTheGroup(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	dir := t.TempDir()
-	// The command waits for its child, because dlm would terminate a leftover process.
+	// The command waits for its child, because dlm would terminate it after this failure.
 	script := `trap 'wait; exit 9' USR1; (trap 'touch ` + dir + `/child; exit' USR1; touch ` + dir + `/ready; while :; do sleep 0.02; done) & while :; do sleep 0.02; done`
 	p := start(t, addr, "lock", "a", "--", "bash", "-c", script)
 	waitFor(t, "the command", exists(dir+"/ready"))
@@ -61,13 +61,37 @@ func TestSignalsReachTheGroup(t *testing.T) {
 	waitFor(t, "the child's trap", exists(dir+"/child"))
 }
 
-func TestLeftoversAreTerminated(t *testing.T) {
+func TestLeftovers(t *testing.T) {
 	t.Parallel()
-	addr, _ := startServer(t)
-	began := time.Now()
-	start(t, addr, "lock", "a", "--", "sh", "-c", "sleep 600 & exit 4").end(4, "left 1 process running (sleep); terminating its process group. To keep processes running without the lock, use setsid or")
-	if d := time.Since(began); d > time.Minute {
-		t.Errorf("took %v", d)
+	const files = `echo 'trap "touch termed; exit" TERM; touch ready; until test -e finish; do sleep 0.02; done; touch done' >work
+		named() { until grep -q 'pass --linger' said; do sleep 0.05; done; }
+		set -e; : >said
+		`
+	for name, c := range map[string]struct{ script, want string }{
+		"a success waits for them": {
+			`
+			dlm lock a --ttl 1h -- sh -c 'timeout 600 sh work &' 2>said & named
+			exits 71 dlm lock a --try -- true; touch finish; wait $!; test -e done; cat said`,
+			"keeping the lock up to 10m for what it has left: timeout (pid ",
+		},
+		"a signal ends that wait, and the job fails": {`
+			dlm lock a --ttl 1h -- sh -c 'sh work &' 2>said & named
+			kill $!; exits 143 wait $!; test -e termed; dlm history a`, " 143 "},
+		"so does a hold limit": {`
+			exits 70 dlm lock a --ttl 1h --hold-limit 4s -- sh -c 'sh work &'`, "the hold limit"},
+		"a failure cancels them": {`
+			exits 4 dlm lock a --ttl 1h --linger 1h -- sh -c 'sh work & until test -e ready; do sleep 0.02; done; exit 4'
+			ls termed`, "termed"},
+		"--linger stops helpers quietly": {`
+			dlm lock a --ttl 1h --linger 0 -- sh -c 'sh work & until test -e ready; do sleep 0.02; done' 2>said
+			exits 1 grep dlm: said; ls termed`, "termed"},
+		"--linger contradicts --leave-running": {`exits 2 dlm lock a --linger 1s --leave-running -- true`, "pass one of them"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			addr, _ := startServer(t)
+			wantOutput(t, addr, files+c.script+"\ndlm lock a --try -- true", c.want)
+		})
 	}
 }
 

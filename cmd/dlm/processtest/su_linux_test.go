@@ -53,3 +53,9 @@ func TestNestedStepAfterSu(t *testing.T) {
 		})
 	}
 }
+
+func TestWorkThatTheCommandsSuLeavesKeepsTheLock(t *testing.T) {
+	runWithSu(t, `
+		$lock $su '(sleep 1; : >ended) &'
+		$next test -e ended && echo the work ended`, "the work ended")
+}

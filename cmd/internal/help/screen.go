@@ -14,7 +14,7 @@ import (
 const Width = 80
 
 // shortExamples is the number of examples on a short screen.
-const shortExamples = 5
+const shortExamples = 3
 
 // Page is what the help says about a command.
 type Page struct {

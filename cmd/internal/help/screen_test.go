@@ -16,7 +16,7 @@ func samplePage() help.Page {
 	cmd := &cobra.Command{
 		Use:     "copy FILE",
 		Long:    "Copies FILE.\n\nThe details\nfollow.\n\n  a  table\n  b  stays",
-		Example: "  tool copy a &&\n    tool copy b\n" + strings.Repeat("  tool copy c\n", 4) + "  tool copy last",
+		Example: "  tool copy a &&\n    tool copy b\n" + strings.Repeat("  tool copy c\n", 2) + "  tool copy last",
 		Run:     func(*cobra.Command, []string) {},
 	}
 	cmd.Flags().String("to", "out", "target `directory`; it must exist")
@@ -33,8 +33,6 @@ Usage:
 Examples:
   tool copy a &&
     tool copy b
-  tool copy c
-  tool copy c
   tool copy c
   tool copy c
 

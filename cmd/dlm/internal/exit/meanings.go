@@ -86,6 +86,7 @@ func meaningsOf(subcommand string) meanings {
 	case "lock":
 		return locking().with(meanings{
 			0: "COMMAND succeeded; dlm also passes on any other code of COMMAND", Lost: "the lock was lost", Absent: noPool,
+			Failed:        "background work outlasted its 10 minutes, or any other error",
 			notExecutable: "COMMAND could not be executed", notFound: "COMMAND was not found",
 		})
 	case "acquire", "change":

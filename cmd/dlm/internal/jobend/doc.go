@@ -2,25 +2,25 @@
 // signal until then. Events, clock readings and process tables go in; signals and "release now" come
 // out. It reads no clock and makes no system call. dlm and its watchdog each run a [Machine].
 //
-//	             Exited                 Signaled
+//	             Exited          Signaled, or leftovers
 //	 running -------------> exited ------------------> cancelled
-//	    |  \                   |                           ^ |
+//	    |  \                   |      are out of time      ^ |
 //	    |   +------------------|-- Exited, after or -------+ |
 //	    |                      v   by a signal               |
 //	    +------------------> lost <--------------------------+
 //	         Lose, TakeOver
 //
-//	phase      the job is                     SIGTERM                      SIGKILL
-//	exited     the command's group            once it is idle, or at 10 s  2 s later
-//	cancelled  the descendants, not daemons   see below                    after KillAfter
-//	lost       all descendants                see below                    by the lease and the Cause
+//	phase      the job is                     SIGTERM     SIGKILL
+//	exited     the descendants, not daemons   none        none
+//	cancelled  the same                       see below   after KillAfter
+//	lost       all descendants                see below   by the lease and the Cause
 //
-// A hold limit shortens the times after a normal exit, so that leftovers do not turn it into a loss.
+// Leftovers are the processes of the job that outlive the command. They have Config.Linger after a
+// success, and only a moment after a failure.
 //
-// A daemon is not in dlm's session, the command's, or one that `su -c` has made for a running step. A
-// nested `dlm lock` of the same lock belongs to the job in every phase, with the descendants in its
-// session. After a normal exit it may take as long as it likes, unless it is an ordinary leftover in the
-// command's group.
+// A daemon is not in dlm's session, the command's, or one that `su -c` has made for the command or for a
+// running step. A nested `dlm lock` of the same lock belongs to the job in every phase, with the
+// descendants in its session. If it is a daemon, it is no leftover, and may take as long as it likes.
 //
 // SIGTERM goes to whole process groups, and to each at most once. So a process that a signal handler
 // starts gets none. A group other than the command's gets it when its parent has exited, or

@@ -12,7 +12,8 @@ func TestTimeToStopAfterALoss(t *testing.T) {
 		why             Cause
 		killAfter, want time.Duration
 	}{
-		{Revoked, DefaultKillAfter, 2 * sec},
+		{Revoked, DefaultKillAfter, 48 * sec},
+		{Revoked, 2 * sec, 2 * sec},
 		{Revoked, 45 * sec, 45 * sec},
 		{Revoked, 49 * sec, 48 * sec},
 		{Revoked, math.MaxInt64, 48 * sec},

@@ -35,7 +35,7 @@ func runDrawnProcesses(t *rapid.T) {
 		}
 	}
 	if command := w.find(commandPID); command != nil && w.ending == noEnding {
-		w.exit(command, Success)
+		w.exit(command, w.drawExit())
 	}
 	w.advance(40 * time.Second)
 	waitsForNested := w.ending == normalExit && slices.ContainsFunc(w.procs, func(p *proc) bool { return p.entered })
@@ -88,5 +88,36 @@ func TestLossAfterAForwardedTerm(t *testing.T) {
 	got := m.Step(time.Minute, []Process{command, worker}).Signals
 	if len(got) != 1 || got[0].PID != worker.PID || got[0].Kill {
 		t.Errorf("the signals are %+v, want only a SIGTERM for the worker", got)
+	}
+}
+
+// A shell's background processes ignore Ctrl-C, so there is no cleanup to wait for.
+func TestTermAfterCtrlC(t *testing.T) {
+	const interrupt SignalSet = 1 << 1
+	for ignored, want := range map[SignalSet]time.Duration{interrupt: noticeTime, 1: DefaultKillAfter / 2} {
+		table := []Process{{ID: ID{PID: 20}, Parent: dlmPID, Group: watchdogPID, Session: callerPID, Ignored: ignored}}
+		m := New(Config{Group: watchdogPID, Session: callerPID, Span: time.Hour, KillAfter: DefaultKillAfter}, time.Hour)
+		m.Signaled(0, Request{InGroup: true, Signal: interrupt})
+		m.Exited(0, Stopped)
+		if early, due := m.Step(want-tick, table), m.Step(want, table); len(early.Signals) != 0 || len(due.Signals) != 1 {
+			t.Errorf("ignoring %b: signals before %v: %v; then: %v", ignored, want, early.Signals, due.Signals)
+		}
+	}
+}
+
+func TestLeftoversAreNamedOnceAndFailAfterTenMinutes(t *testing.T) {
+	table := []Process{{ID: ID{PID: 20}, Parent: dlmPID, Group: 20, Session: callerPID}}
+	m := newTestMachine(time.Hour)
+	m.Exited(0, Success)
+	var named []time.Duration
+	now := time.Duration(0)
+	for d := m.Step(now, table); len(d.Cancelled) == 0; d = m.Step(now, table) {
+		if len(d.Awaited) > 0 {
+			named = append(named, now)
+		}
+		now = d.Wake
+	}
+	if !slices.Equal(named, []time.Duration{2 * time.Second}) || now != 10*time.Minute || m.Cut() != OutOfTime {
+		t.Errorf("named at %v, cancelled at %v, with the verdict %d", named, now, m.Cut())
 	}
 }

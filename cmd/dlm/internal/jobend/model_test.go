@@ -54,14 +54,22 @@ type world struct {
 	endingAt, killAt  time.Duration
 	gotTerm, released bool
 	orphaned          bool // dlm was killed
+
+	// After a normal exit:
+	succeeded bool
+	cancelAt  time.Duration // of the leftovers
+	stopped   bool          // a process has had a signal
+	want      Cut
 }
 
 func newWorld(t *rapid.T) *world {
 	cfg := Config{
 		Group: watchdogPID, Session: callerPID, Span: 30 * time.Second,
-		KillAfter:    rapid.SampledFrom([]time.Duration{time.Second, 2 * time.Second, 15 * time.Second}).Draw(t, "kill-after"),
-		LeaveRunning: rapid.IntRange(0, 4).Draw(t, "leave-running") == 4,
-		SpareDaemons: rapid.Bool().Draw(t, "spare-daemons"),
+		KillAfter:     rapid.SampledFrom([]time.Duration{time.Second, 2 * time.Second, 15 * time.Second}).Draw(t, "kill-after"),
+		Linger:        rapid.SampledFrom([]time.Duration{0, time.Second, 5 * time.Second, 20 * time.Second}).Draw(t, "linger"),
+		LeavesHelpers: rapid.Bool().Draw(t, "leaves helpers"),
+		LeaveRunning:  rapid.IntRange(0, 4).Draw(t, "leave-running") == 4,
+		SpareDaemons:  rapid.Bool().Draw(t, "spare-daemons"),
 	}
 	w := &world{t: t, cfg: cfg, m: New(cfg, cfg.Span), now: time.Second, killAt: never, lastPID: commandPID - 1}
 	w.fork(&proc{Process: Process{ID: ID{PID: dlmPID}, Group: watchdogPID, Session: callerPID}})
@@ -88,7 +96,6 @@ func (w *world) fork(parent *proc) {
 	w.procs = append(w.procs, &proc{
 		Process: Process{
 			ID: ID{w.lastPID, 1}, Parent: parent.PID, Group: parent.Group, Session: parent.Session,
-			Busy: rapid.IntRange(0, 3).Draw(w.t, "busy") == 3,
 		},
 		stopTime: rapid.SampledFrom(stopTimes).Draw(w.t, "stop time"), exitAt: never, nested: parent.nested,
 	})
@@ -107,8 +114,42 @@ func (w *world) exit(p *proc, how Exit) {
 	w.m.Exited(w.now, how)
 	if w.gotTerm || how == Stopped {
 		w.begin(cancellation, w.now+w.cfg.KillAfter)
-	} else {
-		w.begin(normalExit, never)
+		return
+	}
+	w.begin(normalExit, never)
+	allowed := max(w.cfg.Linger, 500*time.Millisecond)
+	if w.succeeded = how == Success; !w.succeeded {
+		allowed = min(allowed, 2*time.Second)
+	}
+	w.cancelAt = w.now + allowed
+}
+
+func (w *world) drawExit() Exit {
+	return rapid.SampledFrom([]Exit{Success, Success, Failure}).Draw(w.t, "exit")
+}
+
+// expireLeftovers does not wake the machine, which has to ask for that itself.
+func (w *world) expireLeftovers() {
+	if w.ending != normalExit || w.now < w.cancelAt || !slices.ContainsFunc(w.procs, w.isLeftover) {
+		return
+	}
+	w.ending, w.endingAt, w.killAt = cancellation, w.now, w.now+w.cfg.KillAfter
+	if w.succeeded && !w.cfg.LeavesHelpers {
+		w.want = OutOfTime
+	}
+}
+
+// checkVerdict is the rule that dlm does not exit with 0 after it has stopped work unasked.
+func (w *world) checkVerdict() {
+	if w.ending == loss { // dlm fails anyway
+		return
+	}
+	asked := w.gotTerm || w.cfg.LeavesHelpers
+	if w.succeeded && w.stopped && !asked && w.m.Cut() == Uncut {
+		w.fatalf("work was stopped, but the job counts as a success")
+	}
+	if w.m.Cut() != w.want {
+		w.fatalf("the job's verdict is %d, want %d", w.m.Cut(), w.want)
 	}
 }
 
@@ -141,7 +182,7 @@ func (w *world) act() {
 			w.m.Entered(p.ID)
 		}
 	case "exit":
-		w.exit(p, Success)
+		w.exit(p, w.drawExit())
 	}
 }
 
@@ -153,12 +194,15 @@ func (w *world) disturb() {
 	leaseKill := w.m.LeaseEnd() - w.cfg.Span/20
 	switch what := rapid.SampledFrom([]string{"exit", "term", "revoke", "lease", "kill dlm"}).Draw(w.t, "event"); {
 	case what == "exit" && w.find(commandPID) != nil:
-		w.exit(w.find(commandPID), Success)
+		w.exit(w.find(commandPID), w.drawExit())
 	case what == "term" && !w.gotTerm && w.ending != loss:
 		w.gotTerm = true
 		w.m.Signaled(w.now, Request{Term: true})
 		w.m.ForwardTerm()
 		if w.ending == normalExit {
+			if w.succeeded && w.now >= w.endingAt+250*time.Millisecond {
+				w.want = Interrupted
+			}
 			w.begin(cancellation, w.now+w.cfg.KillAfter)
 		}
 	case what == "revoke" && w.ending != loss:
@@ -182,24 +226,21 @@ func (w *world) disturb() {
 	}
 }
 
-// inJob is the second column of the table.
+func (p *proc) isDaemon() bool { return p.Session != callerPID && p.Session != commandPID }
+
+func (w *world) isLeftover(p *proc) bool { return !p.isDaemon() && !w.cfg.LeaveRunning }
+
+// inJob is the second column of the table. Only a loss changes it.
 func (w *world) inJob(p *proc) bool {
-	daemon := p.Session != callerPID && p.Session != commandPID
-	switch w.ending {
-	case normalExit:
-		return p.entered || p.Group == watchdogPID && !w.cfg.LeaveRunning
-	case cancellation:
-		return p.entered || !daemon && !w.cfg.LeaveRunning
+	if w.ending == loss {
+		return p.entered || !p.isDaemon() || !w.cfg.SpareDaemons
 	}
-	return p.entered || !daemon || !w.cfg.SpareDaemons
+	return p.entered || w.isLeftover(p)
 }
 
 // mayStop also allows for the descendants of nested commands, which count only while they can be told.
 func (w *world) mayStop(p *proc) bool {
-	if w.ending == normalExit {
-		return p.Group == watchdogPID && !w.cfg.LeaveRunning
-	}
-	return w.ending != noEnding && (w.inJob(p) || p.nested)
+	return w.ending > normalExit && (w.inJob(p) || p.nested)
 }
 
 // advance lets time pass.
@@ -210,6 +251,7 @@ func (w *world) advance(d time.Duration) {
 				w.exit(p, Stopped)
 			}
 		}
+		w.expireLeftovers()
 		w.m.Renewed(w.now + w.cfg.Span)
 		if w.now >= w.wake {
 			w.step()
@@ -233,11 +275,11 @@ func (w *world) step() {
 	if !d.Release && w.ending != noEnding && len(table) == 0 {
 		w.fatalf("nothing is left, but the lock is kept")
 	}
-	if len(d.Leftovers) > 0 && w.cfg.LeaveRunning {
+	if len(d.Awaited)+len(d.Cancelled) > 0 && w.cfg.LeaveRunning {
 		w.fatalf("leftovers are reported despite --leave-running")
 	}
-	if len(d.Leftovers) > 0 {
-		w.killAt = w.now + 2*time.Second
+	if d.Release {
+		w.checkVerdict()
 	}
 	before := slices.Clone(w.procs)
 	var killed []*proc
@@ -268,8 +310,9 @@ func (w *world) step() {
 
 func (w *world) deliver(s Signal, p *proc) {
 	if !s.Forwarded && !w.mayStop(p) {
-		w.fatalf("%+v reaches %+v, which is not part of the job", s, *p)
+		w.fatalf("%+v reaches %+v, which is not part of the job, or still has time", s, *p)
 	}
+	w.stopped = true
 	if s.Kill {
 		if w.now < w.killAt {
 			w.fatalf("%+v is killed %v early", *p, w.killAt-w.now)
@@ -287,15 +330,9 @@ func (w *world) deliver(s Signal, p *proc) {
 	}
 }
 
-// checkTimeBeforeTerm is the third column of the table, and the time for parents.
+// checkTimeBeforeTerm is the time for parents.
 func (w *world) checkTimeBeforeTerm(p *proc) {
 	waited := w.now - w.endingAt
-	if w.ending == normalExit {
-		if waited < time.Second || p.Busy && waited < 10*time.Second {
-			w.fatalf("%+v has had no time to finish or to detach", *p)
-		}
-		return
-	}
 	parent := w.find(p.Parent)
 	if parent != nil && w.inJob(parent) && parent.Group != p.Group && p.Group != watchdogPID {
 		if waited < min(w.killAt-w.endingAt, w.cfg.KillAfter)/2 {

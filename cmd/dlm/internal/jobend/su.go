@@ -28,16 +28,20 @@ type suSessions struct {
 	// unreaped is since when su has left the dead leader of each unreaped.
 	unreaped map[int]time.Duration
 
+	// wrapper is the session of the su on the command line. It is the command's own, however that su ends.
+	wrapper int
+
 	// For guessMissedSu:
 	settled bool         // there is nothing to guess
 	older   map[int]bool // the sessions of the running job's last table
+	adopted map[int]bool // the sessions whose leader dlm has adopted
 }
 
 func newSuSessions() suSessions {
 	return suSessions{
 		until: map[int]time.Duration{}, cutOff: map[int]bool{}, reported: map[ID]bool{},
 		interrupted: map[int]bool{}, terminated: map[int]bool{},
-		firstSeen: map[int]time.Duration{}, unreaped: map[int]time.Duration{},
+		firstSeen: map[int]time.Duration{}, unreaped: map[int]time.Duration{}, adopted: map[int]bool{},
 	}
 }
 
@@ -47,9 +51,6 @@ func (s *suSessions) signaled(now time.Duration) { s.signalAt, s.afterSignal = n
 func (s suSessions) isBecomingDaemon(p Process) bool {
 	return s.has(p) && s.until[p.Session] != never
 }
-
-// isLeftover reports whether p belongs to the job even after a normal exit.
-func (s suSessions) isLeftover(p Process) bool { return s.has(p) && s.cutOff[p.Session] }
 
 func (s suSessions) forget(session int) {
 	delete(s.until, session)
@@ -77,6 +78,9 @@ func (m *Machine) Adopted(leader int) {
 	if _, known := m.su.until[leader]; known {
 		m.su.terminated[leader] = true
 	}
+	if m.cfg.NamesSu && !m.su.settled {
+		m.su.adopted[leader] = true
+	}
 }
 
 // TerminatedSuSessions returns the sessions of the last table whose su has not finished by itself.
@@ -96,6 +100,9 @@ func (m *Machine) observe(now time.Duration, t table) {
 			inUse[p.Session] = true
 			if p.SuSession != 0 && (m.inSession(p) || m.members.belongsToNested(p)) {
 				hasSu[p.SuSession], m.su.until[p.SuSession] = true, never
+				if m.cfg.NamesSu && m.su.wrapper == 0 {
+					m.su.wrapper = p.SuSession
+				}
 			}
 		}
 	}
@@ -157,29 +164,33 @@ func (m *Machine) hasMissedSignal(now time.Duration, session int) bool {
 // outlastsItsSu reports whether a session stays in the job although its su has exited.
 func (m *Machine) outlastsItsSu(now time.Duration, session int, hasLeader bool) bool {
 	switch {
+	case session == m.su.wrapper, m.su.terminated[session]:
+		return true
 	case !m.mayBeEnding():
 		return false
-	case m.phase == exited, m.su.interrupted[session]:
+	case m.su.interrupted[session], hasLeader:
 		return true
-	case m.su.terminated[session], hasLeader:
+	case m.phase == exited && m.su.cutOff[session]:
 		return true
 	}
 	return m.Killing(now) && m.su.until[session] == never // the SIGKILL may have ended su
 }
 
-// guessMissedSu handles a job that is cancelled before any table has shown the su of its command line at
+// guessMissedSu handles a command that ends before any table has shown the su of its command line at
 // work. su exits at once if it gets two signals, as under timeout(1). A daemon of that same moment looks
-// like its session, but to stop that is better than to run two jobs at once.
+// like its session, but to stop that is better than to run two jobs at once. A su that succeeds has reaped
+// its child, unlike the parent of most daemons.
 func (m *Machine) guessMissedSu(t table, sessions map[int]bool) {
 	_, commandRuns := t.byPID[m.command]
 	showsSu := some(t.processes, func(p Process) bool { return p.ChildOfSu || p.SuSession != 0 })
 	switch {
-	case m.su.settled, showsSu, m.phase == exited:
+	case m.su.settled, showsSu:
 		m.su.settled = true
-	case m.phase == cancelled:
+	case m.phase == exited, m.phase == cancelled:
 		m.su.settled = true
 		for _, p := range t.processes {
-			if m.mayBeLeftBySu(t, p) && !m.su.older[p.Session] {
+			isDaemon := m.su.older[p.Session] || m.leftovers.succeeded && m.su.adopted[p.Session]
+			if m.mayBeLeftBySu(t, p) && !isDaemon {
 				m.FoundSuSession(p.Session)
 			}
 		}

@@ -7,7 +7,7 @@ import (
 )
 
 func newTestMachine(span time.Duration) *Machine {
-	m := New(Config{Group: watchdogPID, Session: callerPID, Span: span, KillAfter: DefaultKillAfter}, span)
+	m := New(Config{Group: watchdogPID, Session: callerPID, Span: span, KillAfter: 2 * time.Second, Linger: DefaultLinger}, span)
 	m.Started(commandPID)
 	return m
 }
@@ -39,42 +39,12 @@ func TestSessionOfSu(t *testing.T) {
 	}
 }
 
-// A job exits before its deadline, and leaves a daemon and a filter that ignores SIGTERM.
-func TestLeftoversNearTheEndOfTheLease(t *testing.T) {
-	daemon := Process{ID: ID{PID: 20}, Parent: dlmPID, Group: 20, Session: 20}
-	for _, c := range []struct {
-		name                  string
-		group                 int
-		limited, nested, lost bool
-	}{
-		{name: "a hold limit", group: watchdogPID, limited: true},
-		{name: "a hold limit, under timeout", group: commandPID, limited: true},
-		{name: "a hold limit, with a nested command", group: watchdogPID, limited: true, nested: true, lost: true},
-		{name: "failed renewals", group: watchdogPID, lost: true},
-	} {
-		for _, now := range []time.Duration{0, 6*time.Second - tick} {
-			m := newTestMachine(8 * time.Second)
-			m.Limited(c.limited)
-			if c.nested {
-				m.Entered(daemon.ID)
-			}
-			m.Exited(now, Success)
-			table := []Process{daemon, {ID: ID{PID: 21}, Parent: dlmPID, Group: c.group, Session: callerPID, Busy: true}}
-			var d Decision
-			for ; !d.Release && !m.Expiring(now); now = d.Wake {
-				d = m.Step(now, table)
-				if len(d.Overdue) > 0 {
-					table = table[:1]
-				}
-				if now >= m.WatchdogDeadlines().Term || len(d.Signals) > 0 && now < 6*time.Second {
-					t.Fatalf("%s: at %v: %+v", c.name, now, d)
-				}
-			}
-			if d.Release == c.lost || c.lost && now != 6*time.Second || now >= m.LeaseEnd() {
-				t.Errorf("%s: at %v, released: %t", c.name, now, d.Release)
-			}
-		}
+// settle steps a machine through the time after a normal exit, and reports whether it releases the lock.
+func settle(m *Machine, from time.Duration, table ...Process) (released bool) {
+	for now := from; now < from+time.Second && !released; now += tick {
+		released = m.Step(now, table).Release
 	}
+	return released
 }
 
 // su passes a SIGTERM only to its shell, whether that comes from timeout(1) or from dlm.
@@ -94,23 +64,44 @@ func TestStepOfATerminatedSuIsALeftover(t *testing.T) {
 		m := newTestMachine(time.Hour)
 		m.Observe(0, c.before)
 		m.Exited(0, Failure)
-		termed := slices.ContainsFunc(m.Step(idleTime, c.after).Signals, func(s Signal) bool { return s.Group == step.Group })
-		killed := len(m.Step(idleTime+leftoverGrace, []Process{step}).Overdue) > 0
+		settle(m, 0, c.after...)
+		m.Step(settleTime, c.after)
+		signals := m.Step(settleTime+time.Second, c.after).Signals
+		termed := slices.ContainsFunc(signals, func(s Signal) bool { return s.Group == step.Group })
+		killed := len(m.Step(settleTime+m.cfg.KillAfter, []Process{step}).Overdue) > 0
 		if termed != c.stopped || killed != c.stopped {
 			t.Errorf("%s: the step gets SIGTERM: %t, and SIGKILL: %t", c.name, termed, killed)
 		}
 	}
 }
 
-// su is the command, and exits before any table has shown its session.
-func TestFilterOfAShortSuGetsItsTime(t *testing.T) {
-	m := newTestMachine(time.Hour)
-	m.cfg.NamesSu = true
-	m.Exited(0, Success)
-	filter := []Process{{ID: ID{PID: 22}, Parent: dlmPID, Group: 21, Session: 21, Busy: true}}
-	for _, now := range []time.Duration{0, busyTime - tick, busyTime} {
-		if d := m.Step(now, filter); d.Release != (now == busyTime) || len(d.Signals) > 0 {
-			t.Errorf("after %v: %+v", now, d)
+// A su has left a process, and the command has succeeded.
+func TestWhatSuLeavesAfterASuccess(t *testing.T) {
+	su := Process{ID: ID{PID: 20}, Parent: commandPID, Group: watchdogPID, Session: callerPID, SuSession: 21}
+	shell := Process{ID: ID{PID: 21}, Parent: 20, Group: 21, Session: 21}
+	left := Process{ID: ID{PID: 22}, Parent: dlmPID, Group: 21, Session: 21}
+	for _, c := range []struct {
+		name                            string
+		wrapper, seen, adopted, awaited bool
+	}{
+		{name: "a step's service", seen: true},
+		{name: "the service of a short step"},
+		{name: "the work of a step that was killed", seen: true, adopted: true, awaited: true},
+		{name: "the command's work", wrapper: true, seen: true, awaited: true},
+		{name: "the work of a short command", wrapper: true, awaited: true},
+		{name: "the daemon of a short command", wrapper: true, adopted: true},
+	} {
+		m := newTestMachine(time.Hour)
+		m.cfg.NamesSu = c.wrapper
+		if c.seen {
+			m.Observe(0, []Process{su, shell, left})
+		}
+		if c.adopted {
+			m.Adopted(shell.PID)
+		}
+		m.Exited(time.Second, Success)
+		if released := settle(m, time.Second, left); released == c.awaited {
+			t.Errorf("%s: the lock is released: %t", c.name, released)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func flagGroups() []help.FlagGroup {
 		{Title: "Session and hold", Flags: []string{
 			"session", "token", "ttl", "hold-limit", "at-least", "lock-delay", "label", "value",
 		}},
-		{Title: "Stopping the job", Flags: []string{"kill-after", "leave-running", "spare-daemons"}},
+		{Title: "Stopping the job", Flags: []string{"linger", "kill-after", "leave-running", "spare-daemons"}},
 		{Title: "Measurement", Flags: []string{"duration", "warmup", "runs", "admin", "beside"}},
 		{Title: "Output", Flags: []string{"export", "output"}},
 	}

@@ -4,12 +4,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
-
-	"dlm/cmd/dlm/internal/jobend"
 )
 
 func must(t *testing.T, err error) {
@@ -33,23 +30,6 @@ func sleeper(t *testing.T, input *os.File) (pid int, stop func()) {
 	}
 	t.Cleanup(stop)
 	return cmd.Process.Pid, stop
-}
-
-func TestReaderOfANamedPipeIsAFilter(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	must(t, unix.Mkfifo(filepath.Join(dir, "pipe"), 0o600))
-	for name, want := range map[string]bool{"pipe": true, "file": false} {
-		input, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR|os.O_CREATE, 0o600)
-		must(t, err)
-		pid, _ := sleeper(t, input)
-		must(t, os.Remove(input.Name())) // as scripts do
-		processes := []jobend.Process{{ID: jobend.ID{PID: pid}}}
-		markFilters(processes)
-		if processes[0].Busy != want {
-			t.Errorf("the reader of a %s is a filter: %t", name, !want)
-		}
-	}
 }
 
 // To wait for a nested step's background process costs no work for the machine's other processes.

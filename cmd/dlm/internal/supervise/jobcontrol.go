@@ -110,6 +110,7 @@ func (j *job) findStops(processes []jobend.Process) {
 	anyStopped := some(func(p jobend.Process) bool { return p.Stopped })
 	commandStopped := some(func(p jobend.Process) bool { return p.Stopped && p.PID == j.child })
 	ownGroupStopped := some(func(p jobend.Process) bool { return p.Stopped && p.Group == j.child })
+	leftoverStopped := j.child == 0 && anyStopped
 	hasNestedDLM := some(func(p jobend.Process) bool { return p.Watchdog })
 	afterKey := now < j.keyUntil
 	if !anyStopped {
@@ -117,7 +118,7 @@ func (j *job) findStops(processes []jobend.Process) {
 	}
 	switch {
 	case j.suspended:
-	case afterKey && (commandStopped || some(j.machine.UnderSu)):
+	case afterKey && (commandStopped || leftoverStopped || some(j.machine.UnderSu)):
 		j.suspend(unix.SIGTSTP)
 	case afterKey && hasNestedDLM && anyStopped:
 		j.stopGroup(processes)

@@ -74,6 +74,3 @@ func processName(pid int) string {
 	}
 	return human.Printable(unix.ByteSliceToString(p.Proc.P_comm[:]))
 }
-
-// markFilters cannot see other processes' descriptors.
-func markFilters([]jobend.Process) {}

@@ -1,0 +1,65 @@
+package jobend
+
+import "time"
+
+// DefaultLinger is the usual Config.Linger.
+const DefaultLinger = 10 * time.Minute
+
+// settleTime lets a daemon detach, and a filter such as tee write the command's last output. After it,
+// the leftovers of a failure are cancelled, and those of a success are named to the user.
+const settleTime = 2 * time.Second
+
+// leastLinger outlasts the time for which the service of a finished su still counts as part of the job.
+const leastLinger = 2 * noticeTime
+
+// Cut says why the work of a command that has succeeded was not completed.
+type Cut int
+
+// The kinds of Cut.
+const (
+	Uncut       Cut = iota
+	OutOfTime       // leftovers that are not known to be helpers have outlasted Config.Linger
+	Interrupted     // a signal has ended the wait for them
+)
+
+// leftovers is the wait for the processes that outlive a command which nobody has cancelled.
+type leftovers struct {
+	allowed   time.Duration // since the command's exit
+	succeeded bool          // the command has exited with 0
+	named     bool          // Decision.Awaited has listed them
+	cut       Cut
+}
+
+func newLeftovers(cfg Config, how Exit) leftovers {
+	l := leftovers{allowed: min(max(cfg.Linger, leastLinger), never/2), succeeded: how == Success}
+	if !l.succeeded {
+		l.allowed = min(l.allowed, settleTime)
+	}
+	return l
+}
+
+// interrupt ignores a signal that the command may have handled before it exited.
+func (l *leftovers) interrupt(sinceExit time.Duration) {
+	if l.succeeded && sinceExit >= noticeTime {
+		l.cut = Interrupted
+	}
+}
+
+// Cut reports whether the job has failed although its command has succeeded. It disregards a loss.
+func (m *Machine) Cut() Cut { return m.leftovers.cut }
+
+func (m *Machine) awaitLeftovers(now time.Duration, job []Process, d *Decision) {
+	l := &m.leftovers
+	switch waited := now - m.began; {
+	case len(job) == 0: // only nested commands keep the lock
+	case waited >= l.allowed:
+		if l.succeeded && !m.cfg.LeavesHelpers {
+			l.cut = OutOfTime
+		}
+		m.su.signaled(now)
+		m.cancel(now)
+		d.Cancelled = job
+	case waited >= settleTime && !l.named:
+		l.named, d.Awaited = true, job
+	}
+}
