@@ -12,7 +12,7 @@ func TestLateAdviceSparesOtherHolds(t *testing.T) {
 	const preamble = `set -e
 		take() { eval "$(dlm acquire --ttl 1h --export "$@")"; }
 		follow() { eval "$(grep '^  dlm ' said)"; }
-		advised() { until "$@" >said 2>&1; grep '^  dlm ' said; do dlm revoke --now -- "$name" || true; take -- "$name"; done; }
+		advised() { until "$@" >said 2>&1; grep '^  dlm ' said; do dlm revoke --all --now -- "$name" || true; take -- "$name"; done; }
 	`
 	for name, c := range map[string]struct{ script, says string }{
 		"revoke": {`

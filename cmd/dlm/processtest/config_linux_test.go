@@ -47,9 +47,9 @@ END
 		{"nested, without the file", `dlm lock a -- sh -c 'rm $DLM_CLUSTERS_FILE; cd /; dlm lock b -- dlm status'`, prod},
 		{"nested, another cluster", `dlm lock a -- sh -c 'cd /; DLM_CLUSTER=dev dlm status'`, dev},
 		{"nested, another address", `dlm lock a -- dlm --server $dev lock b -- sh -c 'echo "<$DLM_KEY>"'`, "<>"},
-		{"exported", `eval "$(dlm acquire c --export)"; cd /; DLM_SERVER=$dev dlm status; dlm release`, dev},
+		{"exported", `eval "$(dlm acquire c --ttl 30s --export)"; cd /; DLM_SERVER=$dev dlm status; dlm release`, dev},
 		{
-			"exported twice", `eval "$(dlm acquire d --export)"; eval "$(dlm acquire d --cluster dev --export)"
+			"exported twice", `eval "$(dlm acquire d --ttl 30s --export)"; eval "$(dlm acquire d --ttl 30s --cluster dev --export)"
 			dlm release; echo "$DLM_SERVER<$DLM_KEY>"`, dev + "<>",
 		},
 		{

@@ -228,7 +228,7 @@ var prelude = map[string]string{
 	"change":  `eval "$(dlm acquire nightly --ttl 1m --export)"`,
 	"release": `eval "$(dlm acquire nightly --ttl 1m --export)"`,
 	"check":   `eval "$(dlm acquire nightly --ttl 1m --export)"`,
-	"revoke":  `dlm acquire nightly; eval "$(dlm acquire deploy --ttl 1m --export)"`,
+	"revoke":  `dlm acquire nightly --ttl 30s; eval "$(dlm acquire deploy --ttl 1m --export)"`,
 	"cat":     `head -c 5000 /dev/zero | dlm append journal journal.log`,
 	"restore": `dlm append journal journal.log --data x; dlm backup dlm.backup; gzip < dlm.backup > dlm.backup.gz`,
 	"rm":      `dlm append journal journal.log --data x`,

@@ -42,7 +42,7 @@ func TestWaitIsExplained(t *testing.T) {
 			hold a --pool --label bystander
 			dlm acquire db --ttl 10m --label culprit
 			dlm revoke db
-			dlm lock gpus db --permits 4 -- true 2>log &`, []string{
+			dlm lock gpus --and db --permits 4 -- true 2>log &`, []string{
 			`for "db": revoked, held`, `lock "db": the unacknowledged revocation of hold TOKEN`,
 		}},
 		"a lock-delay": {`

@@ -3,6 +3,7 @@ package processtest
 import (
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -45,10 +46,10 @@ func TestFailedExportStopsScript(t *testing.T) {
 				name, args string
 				code       int
 			}{
-				{"the lock is taken", "taken --try", exitNotAcquired},
+				{"the lock is taken", "taken --ttl 1m --try", exitNotAcquired},
 				{"a flag is wrong", "second --trie", exitUsage},
 				{"no name", "", exitUsage},
-				{"no server", "second --server 127.0.0.1:1 --connect-timeout 100ms", exitUnreachable},
+				{"no server", "second --ttl 1m --server 127.0.0.1:1 --connect-timeout 100ms", exitUnreachable},
 				{"help", "second --help", exitUsage},
 			} {
 				code, out := runShell(t, addr, f.shell, first+trap+"dlm check\n"+take(c.args)+"echo works without the lock\n")
@@ -69,9 +70,46 @@ func TestFailedExportStopsScript(t *testing.T) {
 	}
 }
 
-func runShell(t *testing.T, addr, shell, script string) (code int, out string) {
+// Scripts that lack --ttl may not check the result either, and must not go on without their lock.
+func TestRefusedExportEndsAnUncheckedScript(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	start(t, addr, "acquire", "taken", "--ttl", "1h").end(0, "")
+	for _, f := range []struct{ shell, take, status string }{
+		{"dash", `eval "$(dlm acquire %s --export)"`, "$?"},
+		{"dash", `eval $(dlm acquire %s --export)`, "$?"},
+		{"dash", `dlm acquire %s --export >lock.env; . ./lock.env`, "$?"},
+		{"bash", `eval "$(dlm acquire %s --export)"`, "$?"},
+		{"zsh", `eval "$(dlm acquire %s --export)"`, "$?"},
+		{"fish", "eval (dlm acquire %s --export=fish)", "$status"},
+		{"fish", "dlm acquire %s --export=fish | source", "$status"},
+	} {
+		t.Run(f.shell+" "+f.take, func(t *testing.T) {
+			t.Parallel()
+			if _, err := exec.LookPath(f.shell); err != nil {
+				t.Skipf("skipped: no %s here", f.shell)
+			}
+			script := func(args string) string {
+				return strings.Replace(f.take, "%s", args, 1) + "; echo goes on after " + f.status
+			}
+			code, out := runShell(t, addr, f.shell, script("a"))
+			if code != exitUsage || strings.Contains(out, "goes on") || !strings.Contains(out, "--ttl 10m") {
+				t.Errorf("a script: exit code %d:\n%s", code, out)
+			}
+			if _, out := runShell(t, addr, f.shell, script("a"), "-i"); !strings.Contains(out, "goes on after 2") {
+				t.Errorf("an interactive shell:\n%s", out)
+			}
+			if _, out := runShell(t, addr, f.shell, script("taken --ttl 1m --try")); !strings.Contains(out, "goes on after 71") {
+				t.Errorf("another failure:\n%s", out)
+			}
+		})
+	}
+}
+
+func runShell(t *testing.T, addr, shell, script string, flags ...string) (code int, out string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), shell, "-c", script)
+	cmd := exec.CommandContext(t.Context(), shell, append(flags, "-c", script)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // an interactive shell would take the test's terminal
 	cmd.Dir, cmd.Env = t.TempDir(), environment(addr, "HOME="+t.TempDir())
 	b, err := cmd.CombinedOutput()
 	if err != nil && cmd.ProcessState == nil {

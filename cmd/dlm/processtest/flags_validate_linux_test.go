@@ -16,7 +16,7 @@ func TestMistakesOfTemplates(t *testing.T) {
 		{"dlm lock db --shared false -- true", 2, "write --shared=true or --shared=false"},
 		{"dlm lock --try True -- true", 2, `"True" would be an argument`},
 		{"dlm lock db -vq true -- true", 2, "--quiet=true"},
-		{"dlm lock --shared no db -- true", 2, "--shared=false"},
+		{"dlm lock --shared no db -- true", 2, `unexpected "db"`},
 		{"dlm acquire --shared false", 2, "--shared=false"},
 		{"dlm revoke --now false", 2, "--now=false"},
 		{"dlm lock db --shared=false -- dlm locks db", 0, "exclusive"},

@@ -93,7 +93,7 @@ func requireListed(args []string, code int) int {
 
 // validArguments has the arguments with which a subcommand gets as far as contacting a server.
 var validArguments = map[string]string{
-	"lock": "a -- true", "acquire": "a", "renew": "a --session 1", "change": "a --session 1 --shared",
+	"lock": "a -- true", "acquire": "a --ttl 1m", "renew": "a --session 1", "change": "a --session 1 --shared",
 	"release": "a --session 1", "check": "a 1", "append": "a f --data x", "cat": "f", "rm": "f", "revoke": "a",
 	"members remove": "m", "members keep": "m", "members replace": "m n", "backup": "b",
 	"pools apply": "pool.yaml", "pools set": "p --size 1", "pools disable": "p 0", "pools enable": "p 0", "pools rm": "p",
@@ -111,12 +111,12 @@ var provocations = map[string]string{
 	"lock 126":            `dlm lock a -- ./pool.yaml`,
 	"lock 127":            `dlm lock a -- ./none`,
 	"acquire 70":          `dlm acquire a --session 1`,
-	"acquire 71":          `dlm acquire held --try`,
-	"acquire 73":          `dlm acquire a --pool`,
+	"acquire 71":          `dlm acquire held --ttl 30s --try`,
+	"acquire 73":          `dlm acquire a --ttl 30s --pool`,
 	"renew 70":            `dlm renew a --session 1`,
 	"change 70":           `dlm change a --session 1 --shared`,
-	"change 71":           `eval "$(dlm acquire read --shared --export)"; dlm change --exclusive --try`,
-	"change 73":           `eval "$(dlm acquire a --export)"; dlm change --pool`,
+	"change 71":           `eval "$(dlm acquire read --ttl 30s --shared --export)"; dlm change --exclusive --try`,
+	"change 73":           `eval "$(dlm acquire a --ttl 30s --export)"; dlm change --pool`,
 	"release 70":          `dlm release a --session 1`,
 	"check 70":            `dlm check a 1`,
 	"append 70":           `dlm append a f --session 1 --data x`,

@@ -27,7 +27,7 @@ func TestHistory(t *testing.T) {
 	run(`set -e
 		dlm lock job/a -- sh -c 'exit 3' || true
 		dlm acquire job/b --ttl 1m
-		dlm revoke job/b --now --why "$(printf 'red \033[31m\tend')"
+		dlm revoke job/b --all --now --why "$(printf 'red \033[31m\tend')"
 		dlm lock other -- true`)
 
 	var holds []inspect.EndedView

@@ -174,7 +174,7 @@ func TestSeparateHold(t *testing.T) {
 			refused 2 pixel -- dlm lock phones --select os=ios -- true
 			refused 71 pixel -- dlm lock phones --select host=rack3 --weight 2 -- true
 			refused 2 pixel -- dlm lock phones --select os=ios --disable-on-exit 1 -- true
-			refused 71 pixel -- dlm acquire phones --select os=ios; exits 1 grep 'no need' out`, []string{"a hold of its own"}},
+			refused 71 pixel -- dlm acquire phones --ttl 30s --select os=ios; exits 1 grep 'no need' out`, []string{"a hold of its own"}},
 		"it disables only its own slot": {`
 			exits 99 pixel -- dlm lock phones --select os=ios --separate --disable-on-exit 99 -- sh -c 'exit 99'; disabled iphone
 			exits 71 pixel -- dlm lock phones --select os=ios --separate --try -- true`, []string{`disabled slot iphone`}},

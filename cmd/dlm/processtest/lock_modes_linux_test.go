@@ -71,9 +71,9 @@ func TestMultiLockInOppositeOrders(t *testing.T) {
 	code, out := shell(t, addr, t.TempDir(), `
 		trap 'kill $(jobs -p) 2>/dev/null || true' EXIT
 		both='mkdir busy && dlm locks -o json | grep -c "\"token\"" && sleep 0.2 && rmdir busy'
-		dlm lock a b --wait 1m -q -- sh -c "$both" & one=$!
-		dlm lock b a --wait 1m -q -- sh -c "$both" & two=$!
-		wait $one && wait $two && dlm lock b a c -- sh -c 'dlm lock a -q -- sh -c "exit 6"; test $? = 6 || exit 1; dlm lock b -- sh -c "exit 7"'`)
+		dlm lock a --and b --wait 1m -q -- sh -c "$both" & one=$!
+		dlm lock b --and a --wait 1m -q -- sh -c "$both" & two=$!
+		wait $one && wait $two && dlm lock b --and a --and c -- sh -c 'dlm lock a -q -- sh -c "exit 6"; test $? = 6 || exit 1; dlm lock b -- sh -c "exit 7"'`)
 	if code != 7 || strings.Count(out, "2\n") != 2 {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
@@ -87,8 +87,8 @@ func TestMultiLockIsAtomic(t *testing.T) {
 		trap 'kill $(jobs -p) 2>/dev/null || true' EXIT
 		dlm lock b -q -- sh -c 'touch has; while test -e has; do sleep 0.05; done' & one=$!
 		for i in $(seq 300); do test -e has && break; sleep 0.1; done; test -e has || exit
-		dlm lock a b c --try -q -E 33 -- echo never; echo try: $?
-		dlm lock c b a --wait 1m -q -- sh -c 'date | dlm append a file-a; date | dlm append b file-b; dlm revoke a --why enough; sleep 30; echo never' & two=$!
+		dlm lock a --and b --and c --try -q -E 33 -- echo never; echo try: $?
+		dlm lock c --and b --and a --wait 1m -q -- sh -c 'date | dlm append a file-a; date | dlm append b file-b; dlm revoke a --why enough; sleep 30; echo never' & two=$!
 		for i in $(seq 300); do dlm locks a | grep 'with 2 more' && break; sleep 0.1; done
 		dlm locks -o json | grep -c '"token"'
 		rm has; wait $one; wait $two; echo "ended: $?"

@@ -61,7 +61,7 @@ func TestPools(t *testing.T) {
 			exits 2 wait $!`, []string{"with a new --why", "shared 4, the pool has 3 free", "rejected 1 waiter"}},
 		"a lock-delay is listed": {`
 			hold a --pool --lock-delay 10m
-			dlm revoke gpus --now
+			dlm revoke gpus --all --now
 			dlm pools | grep 'lock-delay ends, in'
 			dlm pools gpus | grep 'lock-delay ends, in'
 			dlm pools -o json`, []string{`"state": "available"`, `"delayed": true`, `"delay_seconds"`}},
@@ -90,7 +90,7 @@ func TestPools(t *testing.T) {
 			free a; wait $!`, []string{"drained slot 3", "holds slots 0,1,2", "), draining", "this job itself", "granted again"}},
 		"draining waits for a lock-delay": {`
 			hold a --pool --lock-delay 10m
-			dlm revoke gpus --now
+			dlm revoke gpus --all --now
 			exits 71 answered dlm pools disable gpus 0 --wait=0 -o json`, []string{"a lock-delay ends", `"rejected_waiters": 0`}},
 		"an exclusive hold": {`
 			hold a

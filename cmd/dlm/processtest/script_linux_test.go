@@ -40,7 +40,7 @@ func TestScripts(t *testing.T) {
 		{
 			"the lock is kept between the commands", `
 			eval "$(dlm acquire a --ttl 1m --export)"
-			dlm acquire a --try`,
+			dlm acquire a --ttl 30s --try`,
 			71,
 			[]string{"the lock is not free", "It is held by", "lease expires in"},
 		},
@@ -75,7 +75,7 @@ func TestScripts(t *testing.T) {
 				e=$(dlm acquire a --ttl $ttl --export 2>/dev/null) && break
 			done
 			eval "$e" || exit 1
-			dlm lock a -- true || exit 1
+			env -u DLM_SESSION dlm lock a -- true || exit 1
 			dlm renew; echo "renew $?"
 			dlm append a f --data x`,
 			70,
@@ -95,7 +95,7 @@ func TestScripts(t *testing.T) {
 			eval "$(dlm acquire a --ttl 1h --hold-limit 10m --export)"
 			dlm renew
 			dlm renew --hold-limit 1s
-			dlm lock a -- true || exit 1
+			env -u DLM_SESSION dlm lock a -- true || exit 1
 			dlm renew`,
 			70,
 			[]string{"(hold limit)", "its hold limit expired"},
@@ -118,9 +118,9 @@ func TestScripts(t *testing.T) {
 			dlm renew; echo "renew $?"
 			dlm append a f --data x; echo "append $?"
 			dlm check; echo "check $?"
-			(env -u DLM_TOKEN dlm acquire a --try) ; echo "try $?"
+			(env -u DLM_TOKEN dlm acquire a --ttl 30s --try) ; echo "try $?"
 			dlm release; echo "release $?"
-			dlm lock a --wait 20s -- echo next`,
+			env -u DLM_SESSION dlm lock a --wait 20s -- echo next`,
 			0,
 			[]string{"at most", "revoked it: call Ann", "then run:\n  dlm release a --token ", "renew 70", "append 70", "check 70", "Revoked from", "try 71", "release 70", "the next holder can proceed", "next\n"},
 		},
@@ -128,7 +128,7 @@ func TestScripts(t *testing.T) {
 			"revoked now", `
 			eval "$(dlm acquire a --ttl 1m --export)"
 			dlm revoke a --token "$DLM_TOKEN" --now -o json
-			dlm acquire a --try -o json || exit 1
+			dlm acquire a --ttl 30s --try -o json || exit 1
 			dlm renew`,
 			70,
 			[]string{`"blocked_seconds": 0`, `"token"`, "revoked it"},
@@ -166,7 +166,7 @@ func TestScripts(t *testing.T) {
 			dlm lock a -- sh -c '
 				eval "$(dlm acquire b --ttl 1m --export)"
 				dlm append b log --data x && dlm release'
-			dlm lock a -- dlm acquire a; echo "acquire $?"
+			dlm lock a -- dlm acquire a --ttl 30s; echo "acquire $?"
 			dlm lock a -- dlm lock a --wait 1m -- dlm lock a -- sh -c 'dlm append a log --data y; test $? = 1 || exit 9; dlm cat log2 || dlm lock b -- dlm append a log2 --data z'`,
 			0,
 			[]string{"released b", "already held by the enclosing 'dlm lock'", "acquire 71", "held by the enclosing 'dlm lock'; reusing it", "1 bytes at offset 0 of log2"},
@@ -189,7 +189,7 @@ func TestScripts(t *testing.T) {
 			"what a dlm lock has left behind takes locks of its own", `
 			dlm lock a -- env | grep ^DLM_ >e
 			env $(cat e) dlm lock a -- echo later
-			env $(cat e) dlm acquire a -o json`,
+			env $(cat e) dlm acquire a --ttl 30s -o json`,
 			0,
 			[]string{"later\n", `"lock": "a"`},
 		},
@@ -205,9 +205,9 @@ func TestScripts(t *testing.T) {
 			dlm append one f --data x -o json >appended
 			exits 1 grep "\"token\": $first" appended
 			dlm acquire two --session "$DLM_SESSION" || echo "again $?"
-			answered dlm lock two --wait 100ms -- true || echo "itself $?"
+			answered dlm acquire two --ttl 1m --wait 100ms || echo "itself $?"
 			until grep -qs "this script" notice; do # it asks once, and a starved server may answer too late
-				: >notice; dlm lock two -- true 2>>notice &
+				: >notice; dlm acquire two --ttl 1m 2>>notice &
 				until [ -s notice ]; do sleep 0.05; done; kill $!; wait
 			done; cat notice`,
 			0,
@@ -219,7 +219,7 @@ func TestScripts(t *testing.T) {
 			dlm lock a --try -q -E 0 -- echo no; echo "cron $?"
 			dlm lock a --try -E 99 -- echo no; echo "told $?"
 			answered dlm lock a --wait 100ms -- true; echo "log $?"
-			dlm acquire a --try -q; echo "quiet $?"
+			dlm acquire a --ttl 30s --try -q; echo "quiet $?"
 			dlm lock b -E 99 -- sh -c 'exit 71'; echo "own $?"
 			: >notice; dlm lock a -- true 2>>notice &
 			until [ -s notice ]; do sleep 0.05; done; kill $!; wait; cat notice`,
@@ -268,7 +268,7 @@ func TestScripts(t *testing.T) {
 			env="env | grep -e ^DLM_LOCK= -e ^DLM_TOKEN= -e ^DLM_SESSION= -e ^DLM_SERVER= -e ^DLM_HOLD= | cut -d= -f1 | sort | tr '\n' ' '"
 			dlm lock a -- dlm lock b -- sh -c "$env"
 			dlm lock a -- dlm lock b -- printenv DLM_LOCK
-			eval "$(dlm acquire one --export)"
+			eval "$(dlm acquire one --ttl 30s --export)"
 			DLM_SERVER=127.0.0.1:1 dlm lock two --server "$DLM_SERVER" -- printenv DLM_LOCK DLM_SERVER >got || exit
 			cat got; grep -qxF "$DLM_SERVER" got`,
 			0,
@@ -277,7 +277,7 @@ func TestScripts(t *testing.T) {
 		{
 			"what cannot be told is given back", `
 			dlm acquire a --ttl 1m >/dev/full; echo "full $?"
-			dlm acquire a --try -o json`,
+			dlm acquire a --ttl 30s --try -o json`,
 			0,
 			[]string{"released the lock again", "full 1", `"token"`},
 		},
@@ -287,7 +287,7 @@ func TestScripts(t *testing.T) {
 			dlm acquire a --shared --ttl 1m
 			dlm acquire a --shared --ttl 1m
 			dlm locks
-			dlm acquire a --try || exit 5`,
+			dlm acquire a --ttl 30s --try || exit 5`,
 			5,
 			[]string{"mode     shared", "and 1 more"},
 		},
@@ -519,7 +519,7 @@ func TestWaitIsShown(t *testing.T) {
 	if code != 0 || t.Failed() {
 		t.Errorf("exit code %d: %q", code, out)
 	}
-	start(t, addr, "revoke", "a", "--now").end(0, "")
+	start(t, addr, "revoke", "a", "--all", "--now").end(0, "")
 	first.end(0, "")
 }
 

@@ -47,11 +47,11 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		code         int
 		says         string
 	}{
-		{"no encryption", "dlm acquire web/1", exitRefused, "accepts only TLS connections"},
-		{"no certificate", "dlm --ca certs/ca.crt acquire web/1", exitRefused, "the client presented no certificate"},
-		{"another authority", "dlm --ca certs/ca.crt --cert other/alice.crt --key other/alice.key acquire web/1", exitRefused, "is signed by an unknown CA"},
-		{"an ended one", as("late") + "dlm acquire web/1", exitRefused, `"late" expired on`},
-		{"a server that is not trusted", "dlm --ca other/ca.crt --cert other/alice.crt --key other/alice.key acquire web/1", exitRefused, "unknown authority"},
+		{"no encryption", "dlm acquire web/1 --ttl 30s", exitRefused, "accepts only TLS connections"},
+		{"no certificate", "dlm --ca certs/ca.crt acquire web/1 --ttl 30s", exitRefused, "the client presented no certificate"},
+		{"another authority", "dlm --ca certs/ca.crt --cert other/alice.crt --key other/alice.key acquire web/1 --ttl 30s", exitRefused, "is signed by an unknown CA"},
+		{"an ended one", as("late") + "dlm acquire web/1 --ttl 30s", exitRefused, `"late" expired on`},
+		{"a server that is not trusted", "dlm --ca other/ca.crt --cert other/alice.crt --key other/alice.key acquire web/1 --ttl 30s", exitRefused, "unknown authority"},
 		{"nothing took effect", as("alice") + "dlm locks web/1 -o json", 0, "[]"},
 
 		{"a client", as("bob") + `dlm acquire web/1 --ttl 5m --export >bob.sh`, 0, ""},
@@ -61,25 +61,25 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		{"an empty file", as("alice") + "dlm rights set /dev/null", exitUsage, "may still do everything"},
 		{"by one who would be shut out", as("carol") + "dlm rights set rights --yes", exitRefused, `remove your operate permission as "carol"`},
 		{"confirmed", as("alice") + "dlm rights set rights --yes && dlm rights", 0, "# version 1"},
-		{"a stranger", as("carol") + "dlm acquire web/1 --try", exitRefused, `"carol" has no permissions`},
+		{"a stranger", as("carol") + "dlm acquire web/1 --ttl 30s --try", exitRefused, `"carol" has no permissions`},
 		{"reads nothing", as("carol") + "dlm locks web/", exitRefused, "lacks the read permission"},
 		{"and has no backup", as("carol") + "dlm backup stolen", exitRefused, "lacks the operate permission"},
 		{"another's session", as("alice") + ". ./bob.sh; dlm release", exitRefused, `the session does not belong to "alice"`},
-		{"beyond the right", as("bob") + "dlm acquire db --try", exitRefused, `"bob" lacks the acquire permission for "db"`},
+		{"beyond the right", as("bob") + "dlm acquire db --ttl 30s --try", exitRefused, `"bob" lacks the acquire permission for "db"`},
 		{"which line decides", as("alice") + "dlm rights test bob append web/log", 0, "allowed by line 2"},
 		{"which does not", as("bob") + "dlm rights test - operate", exitRefused, "denied"},
 
 		{"a token", as("alice") + "dlm rights token dora --file dora.token && echo 'dora acquire,append its/* db' >more && dlm rights >rights && cat more >>rights && dlm rights set rights", 0, ""},
-		{"instead of a certificate", "export DLM_CA=certs/ca.crt DLM_TOKEN_FILE=dora.token\ndlm acquire db --ttl 5m --export >dora.sh && dlm acquire its/2 --try", 0, ""},
+		{"instead of a certificate", "export DLM_CA=certs/ca.crt DLM_TOKEN_FILE=dora.token\ndlm acquire db --ttl 5m --export >dora.sh && dlm acquire its/2 --ttl 30s --try", 0, ""},
 		{"who it is now", as("alice") + "dlm locks", 0, "dora: "},
-		{"in the clear", "dlm --token-file dora.token acquire its/3", exitRefused, "accepts only TLS connections"},
+		{"in the clear", "dlm --token-file dora.token acquire its/3 --ttl 30s", exitRefused, "accepts only TLS connections"},
 		{"a quota", as("alice") + "{ dlm rights; echo 'dora quota locks=2'; } >rights; dlm rights set rights", 0, ""},
-		{"that is used up", "dlm --ca certs/ca.crt --token-file dora.token acquire its/4 --try", exitLimit, `"dora" has 2 locks (held or waited for), and its quota is 2 (line `},
+		{"that is used up", "dlm --ca certs/ca.crt --token-file dora.token acquire its/4 --ttl 30s --try", exitLimit, `"dora" has 2 locks (held or waited for), and its quota is 2 (line `},
 		{"the token is withdrawn", as("alice") + "dlm rights withdraw dora --why 'laptop lost'", 0, ""},
-		{"it gets nothing more", "dlm --ca certs/ca.crt --token-file dora.token acquire its/5 --try", exitRefused, `the token of "dora" was withdrawn: laptop lost`},
+		{"it gets nothing more", "dlm --ca certs/ca.crt --token-file dora.token acquire its/5 --ttl 30s --try", exitRefused, `the token of "dora" was withdrawn: laptop lost`},
 		{"it still holds", as("alice") + "dlm locks db", 0, "dora: "},
 		{"and gives back", "export DLM_CA=certs/ca.crt DLM_TOKEN_FILE=dora.token\n. ./dora.sh; dlm renew && dlm release", 0, ""},
-		{"an unknown token", "echo dlm_invented >invented; dlm --ca certs/ca.crt --token-file invented acquire its/5 --try", exitRefused, "unknown access token"},
+		{"an unknown token", "echo dlm_invented >invented; dlm --ca certs/ca.crt --token-file invented acquire its/5 --ttl 30s --try", exitRefused, "unknown access token"},
 
 		{"all certificates are new", "for c in 'server --host a.example' alice bob; do dlm certs issue $c --overwrite || exit; done; sleep 1.1", 0, ""},
 		{"the holder holds", as("bob") + ". ./bob.sh; dlm renew && echo x | dlm append web/1 web/log", 0, ""},
@@ -99,7 +99,8 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 
 		{"narrow rights", as("alice") + "{ dlm rights; echo 'bob acquire job/*'; echo 'carol revoke job/*'; } >rights; dlm rights set rights", 0, ""},
 		{"a holder", as("bob") + "dlm acquire job/1 --ttl 5m", 0, ""},
-		{"revoking needs no right to read", as("carol") + "dlm revoke job/1", 0, "revoked job/1"},
+		{"counting holders needs a right to read", as("carol") + "dlm revoke job/1", exitRefused, "With --token or --all"},
+		{"revoking needs no right to read", as("carol") + "dlm revoke job/1 --all", 0, "revoked job/1"},
 		{"nor does renewing under dlm lock", as("bob") + "dlm lock job/2 -- sh -c '(" + as("alice") + "dlm rights | grep -v ^bob >rights; dlm rights set rights) && dlm renew -o json'", 0, `"lock": "job/2"`},
 	} {
 		code, out := shell(t, ln.Addr().String(), dir, step.script)

@@ -43,7 +43,7 @@ func TestScriptIsToldOfRevocations(t *testing.T) {
 			dlm acquire busy --session $DLM_SESSION & queued
 			kill -STOP $!
 			(. ./other; dlm release)
-			dlm revoke a --now --why stuck
+			dlm revoke a --all --now --why stuck
 			kill -CONT $!
 			exits 70 wait $!
 			exits 1 lists busy 'held\|waiting'`, []string{revoked}},
@@ -55,7 +55,7 @@ func TestScriptIsToldOfRevocations(t *testing.T) {
 			exits 70 dlm release b
 			dlm renew`, []string{`lock "b" (token`, revoked}},
 		"of several locks": {`
-			dlm revoke a; dlm revoke b --now --why stuck
+			dlm revoke a; dlm revoke b --all --now --why stuck
 			exits 70 dlm renew`, []string{`lock "a" (token`, `lock "b" (token`, revoked, "for each"}},
 		"but only warned of a hold limit during a wait": {`
 			limit 3

@@ -35,7 +35,7 @@ func TestSubcommands(t *testing.T) {
 		{"lock a -- no-such-command", 127, "not found"},
 		{"lock a -- echo|cat", 127, "as separate words"},
 		{"lock -- -5 -- env", 0, "DLM_LOCK=-5\n"},
-		{"acquire " + strings.Repeat("x", 100_000), 2, "xxx... (100003 bytes) the lock name has 100000 bytes"},
+		{"acquire --ttl 1m " + strings.Repeat("x", 100_000), 2, "xxx... (100003 bytes) the lock name has 100000 bytes"},
 		{"lock a -- " + text, 126, "permission denied"},
 		{"lock a --hold-limit 1d12h --lock-delay 5m -- true", 0, ""},
 		{"append a file --data xyz", 0, "3 bytes at offset 0 of file"},
@@ -104,7 +104,7 @@ func TestUsage(t *testing.T) {
 		{"lock a", 2, "use 'dlm acquire'"},
 		{"lock a b", 2, "missing -- before the command"},
 		{"lock a --", 2, "missing command"},
-		{"lock a b a -- c", 2, "a is named twice"},
+		{"lock a --and b --and a -- c", 2, "a is named twice"},
 		{"lock a --try --wait 1s -- true", 2, "--try"},
 		{"lock a --ttl -1s -- true", 2, "must not be negative"},
 		{"lock a --ttl 10 -- true", 2, "such as 500ms, 30s, 5m"},
@@ -172,7 +172,7 @@ func TestUsage(t *testing.T) {
 		{"status --server http://127.0.0.1:50051", 2, "without http://: 127.0.0.1:50051"},
 		{"lock a --server 127.0.0.1:99999 -- true", 2, "invalid port"},
 		{"lock a --server 127.0.0.1:1 --connect-timeout 2s -- true", 72, "127.0.0.1:1"},
-		{"acquire a --server 127.0.0.1:1 --connect-timeout 2s", 72, "127.0.0.1:1"},
+		{"acquire a --ttl 1m --server 127.0.0.1:1 --connect-timeout 2s", 72, "127.0.0.1:1"},
 		{"revoke a --server 127.0.0.1:1 --connect-timeout 2s", 72, "127.0.0.1:1"},
 	} {
 		args := strings.Fields(c.args)
@@ -215,7 +215,7 @@ func TestBinaryValues(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	for _, value := range []string{"plain <&>", "\xff\xfe", "\x1b[2J", "ü"} {
-		start(t, addr, "acquire", "a", "--value", value, "-o", "json").end(0, `"token"`)
+		start(t, addr, "acquire", "a", "--ttl", "1h", "--value", value, "-o", "json").end(0, `"token"`)
 		var locks []lockview.Lock
 		p := start(t, addr, "locks", "-o", "json")
 		p.end(0, "")
@@ -231,7 +231,7 @@ func TestBinaryValues(t *testing.T) {
 		if strings.Contains(p.out.String(), "\x1b") || strings.Contains(p.out.String(), "\xff") {
 			t.Errorf("%q goes to the terminal raw: %q", value, p.out.String())
 		}
-		start(t, addr, "revoke", "a", "--now").end(0, "revoked a")
+		start(t, addr, "revoke", "a", "--all", "--now").end(0, "revoked a")
 	}
 }
 

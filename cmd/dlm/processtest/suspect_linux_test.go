@@ -2,8 +2,6 @@ package processtest
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -14,18 +12,8 @@ import (
 
 // Each slip gets its corrected line, and the legitimate use that resembles it gets no warning.
 func TestSuspiciousLines(t *testing.T) {
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "kubectl"), nil, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", dir)
 	for _, c := range []struct{ typed, meant string }{
-		{"lock x --ttl 1m kubectl exec pod -- ls", "lock x --ttl 1m -- kubectl exec pod -- ls"},
-		{"lock kubectl x -- kubectl exec pod -- ls", ""},
-		{"lock x --value kubectl -- ls", ""},
-		{"lock db --wait 1s 30s -- ls", "lock db --wait 1s --ttl 30s -- ls"},
-		{"lock deploys 4 -- ls", "lock deploys --permits 4 -- ls"},
-		{"lock 7 3 -- ls", ""},
+		{"lock x --and --try -- ls", "lock x --and AND --try -- ls"},
 		{"revoke x --why --now", "revoke x --why WHY --now"},
 		{"revoke x --why=--now", ""},
 		{"append journal.log --data x journal", "append journal --data x journal.log"},
@@ -53,7 +41,6 @@ func TestSuspiciousLines(t *testing.T) {
 func TestOnlyATerminalIsTold(t *testing.T) {
 	t.Parallel()
 	const script = `set -e
-dlm lock x true -- echo ran
 dlm rights token list >token; dlm --token-file token locks
 dlm rights withdraw list
 dlm append journal journal.log --data x >/dev/null; dlm rm journal.log
@@ -64,7 +51,6 @@ eval "$(dlm acquire billing --ttl 1h --export)"; dlm revoke --session $DLM_SESSI
 	addr, _ := startServer(t)
 	got := atTerminal(t, addr, script)
 	for _, want := range []string{
-		"warning: true is a program", " lock x -- true -- echo ran\n", "press Ctrl-C",
 		"Did you mean:\n  dlm rights\n", "created an access token for the client list",
 		"revoked the access tokens that match list", "deleted journal.log", "max-lock-delay is now 2h",
 	} {
@@ -77,7 +63,7 @@ eval "$(dlm acquire billing --ttl 1h --export)"; dlm revoke --session $DLM_SESSI
 	if code, out := shell(t, addr, t.TempDir(), script); code != 0 || got.code != 0 || out != got.stdout {
 		t.Errorf("exit code %d:\n%s\nbut at a terminal %d:\n%s", code, out, got.code, got.stdout)
 	}
-	if got := atTerminal(t, addr, "dlm lock build test install -q -- true"); got != (outcome{}) {
+	if got := atTerminal(t, addr, "dlm lock build --value --try -q -- true"); got != (outcome{}) {
 		t.Errorf("with -q: %+v", got)
 	}
 }
@@ -94,7 +80,7 @@ func TestRevokeSaysWhom(t *testing.T) {
 		var got outcome
 		for try := 0; try < 5 && !strings.Contains(got.terminal, want); try++ {
 			addr, _ := startServer(t)
-			got = atTerminal(t, addr, `dlm lock a b -- true; eval "$(dlm acquire hung --ttl 1h --export)"; `+script)
+			got = atTerminal(t, addr, `dlm lock a --and b -- true; eval "$(dlm acquire hung --ttl 1h --export)"; `+script)
 		}
 		if !strings.Contains(got.terminal, want) {
 			t.Errorf("%s: no %q in:\n%s", script, want, got.terminal)

@@ -34,7 +34,7 @@ func TestFullDisk(t *testing.T) {
 		{"dlm append a f --data x --connect-timeout 1500ms", says},
 		{"dlm lock a -- dlm append a f --data x --wait 1s", "the disk of " + addr + " is nearly full"},
 		{"dlm lock a -- dlm append a f --data x --connect-timeout 1500ms", "the disk of " + addr + " is nearly full"},
-		{`eval "$(dlm acquire b --export)"; dlm append b f --data x --wait 1s; code=$?; dlm release || exit; exit $code`, says},
+		{`eval "$(dlm acquire b --ttl 30s --export)"; dlm append b f --data x --wait 1s; code=$?; dlm release || exit; exit $code`, says},
 	} {
 		code, out := shellAnswered(t, addr, dir, c.script)
 		if code != exitLimit || !strings.Contains(out, c.says) || strings.Contains(out, "no answer") {
@@ -109,7 +109,7 @@ func TestFullLog(t *testing.T) {
 	for _, script := range []string{
 		"dlm lock a --try -- true",
 		"dlm lock a --wait 1500ms -- true",
-		"dlm acquire a --connect-timeout 1500ms",
+		"dlm acquire a --ttl 30s --connect-timeout 1500ms",
 		". ./held; dlm acquire b --session $DLM_SESSION --wait 1s",
 	} {
 		if code, out := shellAnswered(t, addr, dir, script); code != exitLimit || !namesCause.MatchString(out) || strings.Contains(out, "no answer") {
@@ -145,7 +145,7 @@ func timeOutWithoutServer(t *testing.T) (took time.Duration) {
 	began := time.Now()
 	var all []*process
 	for _, args := range []string{
-		"lock a --wait 1s -- true", "lock a --wait 1s --connect-timeout 0 -- true", "acquire a --wait 1s", "acquire a --session 5 --wait 1s",
+		"lock a --wait 1s -- true", "lock a --wait 1s --connect-timeout 0 -- true", "acquire a --ttl 1m --wait 1s", "acquire a --session 5 --wait 1s",
 		"change a --session 5 --exclusive --wait 1s", "append a f --data x --wait 1s", "rm f --wait 1s",
 		"members found --connect-timeout 1s", "backup b --connect-timeout 9s --server 127.0.0.1:1,127.0.0.1:2,127.0.0.1:3",
 	} {

@@ -134,6 +134,10 @@ func (a Hold) Environment(slots []uint64, named []client.Slot, others ...Hold) [
 		envHeld+"="+strings.TrimSpace(held.String()),
 		EnvSlots+"="+lockview.JoinSlots(slots),
 	)
+	if script := ScriptSession(); script != 0 && os.Getenv(EnvControl) == "" {
+		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, envScript+"=") })
+		env = append(env, fmt.Sprintf("%s=%d", envScript, script))
+	}
 	env = slotenv.Replace(env, named)
 	return slices.DeleteFunc(env, func(v string) bool { return v == EnvSlots+"=" })
 }
@@ -164,6 +168,19 @@ func OwnsSession(session uint64) bool {
 	own, _ := cmdline.NumberFromEnv("DLM_SESSION")
 	isOwn := func(a Hold) bool { return a.Session == session }
 	return session != 0 && (session == own && os.Getenv(EnvControl) != "" || slices.ContainsFunc(Holds(), isOwn))
+}
+
+// envScript has the DLM_SESSION of the calling script, which `dlm lock` replaces by its own.
+const envScript = "DLM_SCRIPT_SESSION"
+
+// ScriptSession returns the session of the innermost script with `dlm acquire` that this process runs
+// under, or 0.
+func ScriptSession() uint64 {
+	session, _ := cmdline.NumberFromEnv("DLM_SESSION")
+	if OwnsSession(session) {
+		session, _ = cmdline.NumberFromEnv(envScript)
+	}
+	return session
 }
 
 // RefuseSession returns an error for the session of an enclosing `dlm lock`. Attaching to it

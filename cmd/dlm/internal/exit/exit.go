@@ -42,6 +42,18 @@ func Usagef(format string, args ...any) error {
 	return Errorf(Usage, format, args...)
 }
 
+// unsafeLine marks the errors of Unsafef.
+type unsafeLine struct{ error }
+
+// Unsafef returns a usage error for a command line that could have a dangerous meaning. A script that
+// evaluates --export ends at this error, because it may not check the result.
+func Unsafef(format string, args ...any) error {
+	return &Error{Usage, unsafeLine{fmt.Errorf(format, args...)}}
+}
+
+// IsUnsafe reports whether an error comes from Unsafef.
+func IsUnsafe(err error) bool { return errors.As(err, new(unsafeLine)) }
+
 // CodeOf returns the exit code for an error.
 func CodeOf(err error) int {
 	var exit *Error

@@ -10,23 +10,17 @@ import (
 )
 
 // warnOfSlips tells a person at a terminal what is suspicious about a line that is about to run.
-func (in *invocation) warnOfSlips(cmd *cobra.Command) error {
+func (in *invocation) warnOfSlips(cmd *cobra.Command) {
 	if !in.globals.Attended() || cmd.Hidden {
-		return nil
+		return
 	}
 	if advice := suspect.MisplacedToken(cmd, in.args); advice != "" {
 		in.globals.Warn(advice, nil)
 		in.warned = true
 	}
-	slip, found := in.findSlip(cmd)
-	if !found {
-		return nil
+	if slip, found := in.findSlip(cmd); found {
+		in.globals.Warn(slip.Problem, slip.Meant)
 	}
-	in.globals.Warn(slip.Problem, slip.Meant)
-	if slip.Harmful {
-		return in.globals.Hesitate(cmd.Context())
-	}
-	return nil
 }
 
 // explainSlips adds to an error what may have caused it, unless a warning has said so.
