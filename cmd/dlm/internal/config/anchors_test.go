@@ -24,7 +24,7 @@ func TestAnchorsAndMergeKeys(t *testing.T) {
 	}
 	for text, says := range map[string]string{
 		"clusters:\n  prod:\n    <<: base":                 ":3: << takes the alias",
-		"clusters:\n  prod:\n    <<: *base":                "an anchor on an earlier line",
+		"clusters:\n  prod:\n    <<: *base":                "unknown anchor",
 		"x: &x {sever: 'a:1'}\nclusters: {prod: {<<: *x}}": `:1: unknown key "sever"`,
 		"clusters: {prod: {server: &s [*s]}}":              "server takes a single value",
 	} {
