@@ -68,8 +68,8 @@ def measure(client: Process, least: int, duration: float) -> Run:
 
 def compare(title: str, ours: Process, theirs: Process) -> None:
     runs: dict[Process, list[Run]] = {ours: [], theirs: []}
-    for client in runs:
-        measure(client, WARMUP, 0)
+    for client in [ours, theirs] * 10:  # in turns, so that neither has idled for longer
+        measure(client, WARMUP // 10, 0)
     for number in range(rounds):
         for client in (ours, theirs) if number % 2 else (theirs, ours):
             runs[client].append(measure(client, 20, seconds))

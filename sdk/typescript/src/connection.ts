@@ -1,4 +1,4 @@
-/** A minimal HTTP/1.1 client connection. Requests through node:http would cost more than all the rest of a lock. */
+/** A minimal HTTP/1.1 client connection. A request through node:http costs several times the CPU time (sdk/bench/sides). */
 
 import type { Socket } from "node:net";
 
