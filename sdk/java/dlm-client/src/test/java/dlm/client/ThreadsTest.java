@@ -142,7 +142,7 @@ class ThreadsTest extends ServerTestBase {
   void lostLockIsNotReenteredAndItsUnlockSparesTheSuccessor() throws Exception {
     FencedLock lock = request.asLock();
     lock.lock();
-    server.dlm("revoke --now " + name);
+    server.dlm("revoke --all --now " + name);
     lock.hold().whenLost().get();
     try (Hold successor = request.acquire()) {
       assertThrows(LockLostException.class, lock::tryLock);

@@ -170,7 +170,7 @@ class DlmLockRegistryTest {
   void reportsALossAndDoesNotAcquireAgain() throws Exception {
     FencedLock lock = registry.obtain("a");
     lock.lock();
-    server.dlm("revoke --now app/a");
+    server.dlm("revoke --all --now app/a");
     lock.hold().whenLost().get();
     assertThrows(LockLostException.class, registry.obtain("a")::tryLock);
     assertThrows(LockLostException.class, lock::lock);
