@@ -30,8 +30,11 @@ fail() { echo "${1:-$answer}" >&2; exit 1; }
 ask /v1/sessions "{\"ttl\": $ttl}" || fail
 session="\"session\": $(field session)" sequence=$(field sequence) token=
 # Closing releases the lock or leaves the queue. If it fails, the session expires.
-trap 'ask /v1/sessions/close "{$session}" 10 || true' EXIT
-trap 'exit 143' HUP INT TERM # without this, bash would close the session while a step still runs
+close() { ask /v1/sessions/close "{$session}" 10 || true; }
+trap close EXIT
+# Without this trap, bash would close the session while a step still runs. It closes by itself, because
+# a signal can arrive during the exit trap, and exit would cut that one short.
+trap 'trap - EXIT; close; exit 143' HUP INT TERM
 
 # Requests with the same sequence keep one place in the queue. A 202 has no token: still waiting.
 while [ -z "$token" ]; do

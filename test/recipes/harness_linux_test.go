@@ -126,14 +126,14 @@ func TestHarnessRejectsWeakerRecipes(t *testing.T) {
 		fault                  fault
 		want                   flaw
 	}{
-		{"script", `trap 'exit 143'.*`, "bash", holding, termToShell, overlap},
-		{"script", `trap 'exit 143'.*`, "dash", holding, termToGroup, leavesLock},
+		{"script", `trap .* HUP INT TERM`, "bash", holding, termToShell, overlap},
+		{"script", `trap .* HUP INT TERM`, "dash", holding, termToGroup, leavesLock},
 		{"script", `dlm (renew|append).*| \|\| exit \$\?`, "dash", holding, revoked, hidesFailure},
 		{"github", `exec `, "bash", waiting, githubInTime, startsCancelled},
 		{"github", `trap .*`, "bash", signingIn, githubInTime, startsCancelled},
 		{"steps", `exec `, "bash", holding, termToShell, overlap},
 		{"steps", `exec `, "bash", waiting, githubKills, leavesLock},
-		{"lock.sh", `trap 'exit 143'.*`, "bash", holding, termToShell, overlap},
+		{"lock.sh", `trap .* HUP INT TERM`, "bash", holding, termToShell, overlap},
 	} {
 		r := recipes[slices.IndexFunc(recipes, func(r recipe) bool { return r.name == c.recipe })]
 		r.onSignal = later // so that nothing waits for a signal that cannot arrive
