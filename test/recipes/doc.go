@@ -1,14 +1,14 @@
 // Package recipes tests the manual's shell and CI recipes that hold a lock, as they stand there.
 //
-// Each recipe runs under bash and dash, and meets each fault while it waits for the lock and while it
-// holds it. Its work is a program that the test controls: it reports signals, and ends when told to.
-// A run can show these flaws:
+// Each recipe runs under bash and dash, and meets each fault that applies to it, while it waits for the
+// lock and while it holds it. Its work is a program that the test controls: it reports signals, and
+// ends when told to. A run can show these flaws:
 //
 //	overlap          another client gets the lock while the work still runs
 //	startsCancelled  work starts after a cancellation, or after the revocation of a wait
 //	hidesFailure     it exits with 0 although it was cancelled, lost its lock, or its work failed
 //	leavesLock       the lock is not free once all its processes have ended
-//	givesUp          it does not complete, although the cluster only changed its leader
+//	givesUp          it does not complete after a failover, a repeated first step or a daemon's start
 //	hangs            it does not react as its shell and its commands should
 //
 // A recipe may have a flaw only if the section of the manual that shows it says so: see caveat.

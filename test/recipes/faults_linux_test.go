@@ -20,17 +20,33 @@ const (
 	// run, and kills what remains. Either the wait or the work ends right after SIGINT, or it outlasts all that.
 	githubInTime fault = "GitHub-in-time"
 	githubKills  fault = "GitHub-kills"
-	revoked      fault = "revoked" // the hold, or the waiter's session
+	// In a job with a container, the same runner signals only `docker exec`, which forwards nothing.
+	noSignal fault = "no-signal"
+	// GitLab's Docker executor and Jenkins send each process SIGTERM, children first, and wait a while for
+	// each. The work ends either before its parent gets the signal, or after every process has got it.
+	childrenFirstInTime fault = "children-first-in-time"
+	childrenFirstSlow   fault = "children-first-slow"
+	// The runner gives up on a step without a signal, and starts again with the first.
+	repeated     fault = "repeated"
+	daemonLeft   fault = "daemon-left" // the work succeeds, and its daemon has all its descriptors
+	revoked      fault = "revoked"     // the hold, or the waiter's session
 	workFails    fault = "work-fails"
 	leaderKilled fault = "leader-killed"
 )
 
-var faults = []fault{termToShell, termToGroup, intToGroup, githubInTime, githubKills, revoked, workFails, leaderKilled}
+var (
+	// commonFaults apply to every recipe, and specialFaults to the recipes that list them.
+	commonFaults = []fault{
+		termToShell, termToGroup, intToGroup, githubInTime, githubKills, childrenFirstInTime, childrenFirstSlow,
+		revoked, workFails, leaderKilled,
+	}
+	specialFaults = []fault{noSignal, repeated, daemonLeft}
+)
 
-// signal returns the first signal of a cancellation, and 0 for other faults.
+// signal returns the first signal of a cancellation, and 0 if the fault sends none.
 func (f fault) signal() syscall.Signal {
 	switch f {
-	case termToShell, termToGroup:
+	case termToShell, termToGroup, childrenFirstInTime, childrenFirstSlow:
 		return syscall.SIGTERM
 	case intToGroup, githubInTime, githubKills:
 		return syscall.SIGINT
@@ -40,12 +56,19 @@ func (f fault) signal() syscall.Signal {
 
 func (f fault) toGroup() bool { return f == termToGroup || f == intToGroup }
 
+func (f fault) childrenFirst() bool { return f == childrenFirstInTime || f == childrenFirstSlow }
+
+func (f fault) cancels() bool { return f.signal() != 0 || f == noSignal }
+
+// harmless reports whether the job must succeed despite the fault.
+func (f fault) harmless() bool { return f == leaderKilled || f == repeated || f == daemonLeft }
+
 func (f fault) appliesTo(p phase) bool {
 	switch p {
 	case signingIn:
-		return f.signal() != 0
+		return f.cancels() && !f.childrenFirst() // only GitHub's recipe has this phase
 	case waiting:
-		return f != workFails
+		return f != workFails && f != daemonLeft
 	}
 	return true
 }
@@ -58,6 +81,6 @@ const (
 	startsCancelled flaw = "work started after the job was cancelled"
 	hidesFailure    flaw = "the job exited with 0"
 	leavesLock      flaw = "the lock stayed after the job had ended"
-	givesUp         flaw = "the job did not survive the failover"
+	givesUp         flaw = "the job did not complete"
 	hangs           flaw = "the job did not react"
 )

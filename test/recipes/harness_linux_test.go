@@ -23,7 +23,7 @@ const (
 
 func TestRecipes(t *testing.T) {
 	testsize.Slow(t)
-	for _, f := range faults {
+	for _, f := range slices.Concat(commonFaults, specialFaults) {
 		t.Run(string(f), func(t *testing.T) {
 			members := 1
 			if f == leaderKilled {
@@ -56,7 +56,7 @@ func trialsOf(t *testing.T, f fault) (all []*trial) {
 		j := r.load(t)
 		for _, shell := range j.shells() {
 			for _, p := range r.phases {
-				if f.appliesTo(p) {
+				if r.meets(f) && f.appliesTo(p) {
 					all = append(all, &trial{recipe: r, job: j, shell: shell, phase: p, fault: f, patience: *patience, pause: pause})
 				}
 			}
@@ -120,22 +120,26 @@ func runThroughOneFailover(t *testing.T, s *site, trials []*trial) {
 func TestHarnessRejectsWeakerRecipes(t *testing.T) {
 	testsize.Slow(t)
 	s := newSite(t, 1)
+	const signalTrap, buildLock = `trap .* HUP INT TERM`, `dlm lock \S+ -- `
 	for _, c := range []struct {
 		recipe, without, shell string
 		phase                  phase
 		fault                  fault
 		want                   flaw
 	}{
-		{"script", `trap .* HUP INT TERM`, "bash", holding, termToShell, overlap},
-		{"script", `trap .* HUP INT TERM`, "dash", holding, termToGroup, leavesLock},
+		{"script", signalTrap, "bash", holding, termToShell, overlap},
+		{"script", signalTrap, "dash", holding, termToGroup, leavesLock},
 		{"script", `dlm (renew|append).*| \|\| exit \$\?`, "dash", holding, revoked, hidesFailure},
 		{"github", `exec `, "bash", waiting, githubInTime, startsCancelled},
 		{"github", `trap .*`, "bash", signingIn, githubInTime, startsCancelled},
-		{"steps", `exec `, "bash", holding, termToShell, overlap},
+		{"steps", buildLock, "bash", holding, noSignal, overlap},
+		{"steps", buildLock, "bash", waiting, noSignal, leavesLock},
+		{"steps", buildLock, "dash", holding, repeated, overlap},
+		{"steps-script", buildLock, "dash", holding, termToShell, overlap},
 		{"steps", `exec `, "bash", waiting, githubKills, leavesLock},
-		{"lock.sh", `trap .* HUP INT TERM`, "bash", holding, termToShell, overlap},
+		{"lock.sh", signalTrap, "bash", holding, termToShell, overlap},
 	} {
-		r := recipes[slices.IndexFunc(recipes, func(r recipe) bool { return r.name == c.recipe })]
+		r := recipeNamed(c.recipe)
 		r.onSignal = later // so that nothing waits for a signal that cannot arrive
 		part := regexp.MustCompile(c.without)
 		weaker := r.load(t).edited(func(script string) string { return part.ReplaceAllString(script, "") })

@@ -17,6 +17,7 @@ type recipe struct {
 	onSignal  reaction
 	stopsWork bool // a revocation makes it signal its work
 	phases    []phase
+	special   []fault // those of specialFaults that it meets
 	viaNginx  bool
 	caveats   []caveat
 }
@@ -54,6 +55,11 @@ func whenKilled(says string) caveat {
 	return caveat{says: says, flaws: []flaw{leavesLock}, faults: []fault{githubKills}}
 }
 
+// inContainer excuses a single step that gets no signal, and is killed later.
+func inContainer(says string) caveat {
+	return caveat{says: says, flaws: []flaw{startsCancelled, leavesLock}, faults: []fault{noSignal}}
+}
+
 var recipes = []recipe{
 	{
 		name: "command", page: "docs/cli.md", heading: "Run a command under a lock", lock: "nightly-report",
@@ -78,22 +84,31 @@ var recipes = []recipe{
 		read: func(s section) job {
 			return script(strings.Replace(s.command("dlm lock"), "sleep 600 &", "./work", 1))
 		},
-		stopsWork: true, phases: always,
-		caveats: []caveat{whenKilled("A dead runner's lock expires after 30 s")},
+		stopsWork: true, phases: always, special: []fault{noSignal},
+		caveats: []caveat{
+			whenKilled("A dead runner's lock expires after 30 s"),
+			inContainer("In a GitHub job with `container:`, which gets no signal, it can even with `exec`"),
+		},
 	},
 	{
 		name: "steps", page: "docs/pipelines.md", heading: "Hold a lock across steps", lock: "staging",
+		read: stepsRecipe, phases: always, special: specialFaults,
+	},
+	{
+		name: "steps-script", page: "docs/pipelines.md", heading: "Hold a lock across steps", lock: "staging",
 		read: func(s section) job {
-			work := withWork(s.command("dlm renew"), "sleep 1", "dlm renew")
-			return job{steps: []string{s.command("dlm acquire"), work}, always: s.command("dlm release")}
+			return stepsRecipe(s).edited(strings.NewReplacer("./work", "./work.sh").Replace)
 		},
-		phases: always,
+		phases: []phase{holding}, special: specialFaults,
 	},
 	{
 		name: "terraform", page: "docs/pipelines.md", heading: "Terraform and OpenTofu", lock: "tf/network",
 		read:      func(s section) job { return script(s.command("dlm lock")) },
-		stopsWork: true, phases: always,
-		caveats: []caveat{whenKilled("its lock can stay for the TTL")},
+		stopsWork: true, phases: always, special: []fault{noSignal},
+		caveats: []caveat{
+			whenKilled("its lock can stay for the TTL"),
+			inContainer("It can still start to apply, and is killed with the container"),
+		},
 	},
 	{
 		name: "github", page: "docs/workloads.md", heading: "GitHub Actions", lock: "deploy/shop",
@@ -105,8 +120,11 @@ var recipes = []recipe{
 			steps := workflow.Jobs["deploy"].Steps
 			return script(steps[len(steps)-1].Run)
 		},
-		stopsWork: true, phases: []phase{signingIn, waiting, holding},
-		caveats: []caveat{whenKilled("its lock can stay for the TTL")},
+		stopsWork: true, phases: []phase{signingIn, waiting, holding}, special: []fault{noSignal},
+		caveats: []caveat{
+			whenKilled("its lock can stay for the TTL"),
+			inContainer("It can still start to deploy, and is killed with the container"),
+		},
 	},
 	{
 		name: "gitlab", page: "docs/workloads.md", heading: "GitLab", lock: "deploy/shop",
@@ -173,6 +191,15 @@ var recipes = []recipe{
 	},
 }
 
+func recipeNamed(name string) recipe {
+	return recipes[slices.IndexFunc(recipes, func(r recipe) bool { return r.name == name })]
+}
+
+func stepsRecipe(s section) job {
+	work := withWork(s.command("# each later step"), "sleep 1", "dlm renew")
+	return job{steps: []string{s.command("# the first step"), work}, always: s.command("# a last step")}
+}
+
 var curlKilled = whenKilled("killed with SIGKILL can keep its lock, or still be granted it")
 
 func curlRecipe(s section) job {
@@ -196,6 +223,10 @@ func (r *recipe) load(t *testing.T) job {
 		return !s.says(c.says)
 	})
 	return r.read(s)
+}
+
+func (r recipe) meets(f fault) bool {
+	return slices.Contains(commonFaults, f) || slices.Contains(r.special, f)
 }
 
 func (r recipe) excuses(f flaw, cause fault, during phase) bool {

@@ -3,15 +3,19 @@ package recipes
 import (
 	"bytes"
 	"cmp"
+	"context"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"dlm/test/kit/children"
 )
@@ -31,7 +35,10 @@ type runner struct {
 
 	mu        sync.Mutex
 	step      *os.Process // nil between the steps, and during the one that always runs
+	giveUp    func()      // ends the wait for step, which then counts as failed
 	cancelled bool
+	repeats   bool // after the cancellation, the job starts again
+	killed    bool // no further step starts
 }
 
 func (r *runner) start(t *testing.T, j job) {
@@ -48,8 +55,11 @@ func (r *runner) start(t *testing.T, j job) {
 	go func() {
 		defer close(r.ended)
 		defer func() { _ = output.Close() }()
-		for _, step := range j.steps {
-			r.failed = r.failed || !r.run(t, step, output, true)
+		for again := true; again; again = r.startsAgain() {
+			r.failed = false
+			for _, step := range j.steps {
+				r.failed = r.failed || !r.run(t, step, output, true)
+			}
 		}
 		if j.always != "" && !r.run(t, j.always, output, false) {
 			r.failed = true
@@ -57,10 +67,20 @@ func (r *runner) start(t *testing.T, j job) {
 	}()
 }
 
+func (r *runner) startsAgain() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.repeats {
+		return false
+	}
+	r.repeats, r.cancelled = false, false
+	return true
+}
+
 // run reports whether a step has succeeded, or was skipped.
 func (r *runner) run(t *testing.T, script string, output *os.File, cancellable bool) bool {
 	r.mu.Lock()
-	if cancellable && r.cancelled {
+	if r.killed || cancellable && r.cancelled {
 		r.mu.Unlock()
 		return true
 	}
@@ -71,19 +91,22 @@ func (r *runner) run(t *testing.T, script string, output *os.File, cancellable b
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	_ = os.Remove(file) // an earlier step's process may still read it
 	err := cmp.Or(os.WriteFile(file, []byte(script+"\n"), 0o600), cmd.Start())
+	succeeded := make(chan bool, 2)
 	if cancellable {
 		r.step = cmd.Process
+		r.giveUp = func() { succeeded <- false }
 	}
 	r.mu.Unlock()
 	if err != nil {
 		t.Error(err)
 		return false
 	}
-	err = cmd.Wait()
+	go func() { succeeded <- cmd.Wait() == nil }()
+	result := <-succeeded
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.step = nil
-	return err == nil
+	return result
 }
 
 // stepSleeps reports whether the current step's shell is blocked, as when it waits for a command. A
@@ -112,5 +135,54 @@ func (r *runner) cancel(sig syscall.Signal, group bool) {
 	}
 }
 
-// killRemaining kills every process that has the job's tracking variable.
-func (r *runner) killRemaining() { children.KillAllWith(r.tracking) }
+// abandon leaves the current step running, and goes on to the step that always runs, or back to the first.
+func (r *runner) abandon(repeat bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.cancelled, r.repeats = true, repeat
+	r.giveUp()
+}
+
+// cancelChildrenFirst skips the later steps, and sends SIGTERM to each process that the current step has
+// now. After each signal it calls between, and gives that process some time to exit.
+func (r *runner) cancelChildrenFirst(grace time.Duration, between func()) {
+	r.mu.Lock()
+	r.cancelled = true
+	processes := childrenFirst(r.step.Pid)
+	r.mu.Unlock()
+	for _, p := range processes {
+		_ = p.Signal(syscall.SIGTERM)
+		between()
+		ctx, cancel := context.WithTimeout(context.Background(), grace)
+		eventually(ctx, func() bool { return p.Signal(syscall.Signal(0)) != nil })
+		cancel()
+		_ = p.Release()
+	}
+}
+
+// childrenFirst lists a process after its descendants, and siblings by falling process ID.
+func childrenFirst(pid int) (all []*os.Process) {
+	var direct []int
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, file := range threads {
+		list, _ := os.ReadFile(file)
+		for field := range strings.FieldsSeq(string(list)) {
+			child, _ := strconv.Atoi(field)
+			direct = append(direct, child)
+		}
+	}
+	slices.Sort(direct)
+	for _, child := range slices.Backward(direct) {
+		all = append(all, childrenFirst(child)...)
+	}
+	self, _ := os.FindProcess(pid) // it cannot fail on Unix
+	return append(all, self)
+}
+
+// killRemaining ends the job, and kills every process that has its tracking variable.
+func (r *runner) killRemaining() {
+	r.mu.Lock()
+	r.killed = true
+	r.mu.Unlock()
+	children.KillAllWith(r.tracking)
+}

@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -46,6 +47,9 @@ func (tr *trial) String() string {
 
 var locks atomic.Int64
 
+// build is the ID of every trial's build.
+const build = "8800"
+
 // run returns the flaws that the trial has shown.
 func (tr *trial) run(t *testing.T, s *site) []flaw {
 	tr.t, tr.site = t, s
@@ -66,10 +70,7 @@ func (tr *trial) cleanUp() {
 	if tr.runner == nil {
 		return
 	}
-	tr.runner.cancel(syscall.SIGKILL, true)
-	if !isClosed(tr.runner.gone) {
-		tr.runner.killRemaining()
-		<-tr.runner.ended
+	if !isClosed(tr.runner.gone) || tr.fault == daemonLeft {
 		tr.runner.killRemaining()
 	}
 	<-tr.runner.gone
@@ -123,6 +124,8 @@ func (tr *trial) workspace() string {
 	}
 	wrapper := readFile(tr.t, "examples/terraform/own-group")
 	check(tr.t, rig.WriteProgram(filepath.Join(dir, "own-group"), []byte(wrapper)))
+	// A signal ends this script at once, and its child works on.
+	check(tr.t, rig.WriteProgram(filepath.Join(dir, "work.sh"), []byte("#!/bin/sh\n./work || exit\n")))
 	return dir
 }
 
@@ -136,6 +139,7 @@ func (tr *trial) environment(dir, issuer string) []string {
 		"DLM_SERVER=" + servers, "DLM_CLUSTERS_FILE=" + os.DevNull, envWork + "=" + tr.work.address,
 		"ACTIONS_ID_TOKEN_REQUEST_URL=" + issuer + "/?api-version=2.0", "ID_TOKEN=token",
 		fmt.Sprintf("CI_JOB_ID=%d-%s", os.Getpid(), tr.lock),
+		"BUILD=" + build,
 		"BUILD_URL=https://ci.example/1", "CI_JOB_URL=https://ci.example/1", "GITHUB_SERVER_URL=https://ci.example",
 	}
 }
@@ -148,7 +152,27 @@ func (tr *trial) state() client.LockInfo {
 
 // reachesCommand reports whether the fault's signal gets to the command that waits or works.
 func (tr *trial) reachesCommand() bool {
-	return tr.fault.toGroup() || tr.recipe.onSignal == forwards && tr.phase != signingIn
+	if tr.fault.toGroup() || tr.fault.childrenFirst() {
+		return true
+	}
+	return tr.recipe.onSignal == forwards && tr.phase != signingIn
+}
+
+// cancel sends the fault's first signal.
+func (tr *trial) cancel() {
+	if !tr.fault.childrenFirst() {
+		tr.runner.cancel(tr.fault.signal(), tr.fault.toGroup())
+		return
+	}
+	endWork := func() {}
+	if tr.fault == childrenFirstInTime && tr.phase == holding {
+		endWork = sync.OnceFunc(func() {
+			waitAtMost(tr.pause, tr.work.signalled)
+			tr.checkOverlap()
+			tr.work.end(128 + int(syscall.SIGTERM))
+		})
+	}
+	tr.runner.cancelChildrenFirst(tr.pause, endWork)
 }
 
 func (tr *trial) disturbWaiter() {
@@ -158,8 +182,13 @@ func (tr *trial) disturbWaiter() {
 	case revoked:
 		waiter := tr.state().GetWaiters()[0].GetSession()
 		check(tr.t, tr.site.client.RevokeSession(tr.t.Context(), waiter))
+	case noSignal:
+		tr.runner.abandon(false)
+		tr.awaitLastStep()
+	case repeated:
+		tr.repeat()
 	default:
-		tr.runner.cancel(tr.fault.signal(), tr.fault.toGroup())
+		tr.cancel()
 		if tr.reachesCommand() {
 			tr.await(tr.runner.ended)
 		}
@@ -173,7 +202,7 @@ func (tr *trial) disturbWaiter() {
 	if !isClosed(tr.work.started) {
 		return
 	}
-	if tr.fault != leaderKilled {
+	if !tr.fault.harmless() {
 		tr.found(startsCancelled)
 	}
 	tr.checkOverlap()
@@ -191,8 +220,14 @@ func (tr *trial) disturbHolder() {
 		_, err := tr.site.client.Revoke(tr.t.Context(), tr.lock)
 		check(tr.t, err)
 		signalled = tr.recipe.stopsWork
+	case noSignal:
+		tr.runner.abandon(false)
+	case repeated:
+		tr.repeat()
+	case daemonLeft:
+		tr.work.leaveDaemon()
 	default:
-		tr.runner.cancel(tr.fault.signal(), tr.fault.toGroup())
+		tr.cancel()
 		if signalled = tr.reachesCommand(); signalled {
 			code = 128 + int(tr.fault.signal())
 		}
@@ -200,24 +235,60 @@ func (tr *trial) disturbHolder() {
 	if signalled {
 		tr.await(tr.work.signalled, tr.work.stopped)
 	}
-	if tr.fault == githubKills {
+	switch tr.fault {
+	case githubKills:
 		tr.killAsGitHub()
-		tr.checkOverlap()
-		tr.runner.killRemaining()
-		return
+	case noSignal:
+		tr.awaitLastStep()
+	default:
+		waitAtMost(tr.pause, tr.runner.ended)
 	}
-	waitAtMost(tr.pause, tr.runner.ended)
+	killsWork := (tr.fault == githubKills || tr.fault == noSignal) && isClosed(tr.runner.ended)
 	tr.checkOverlap()
-	tr.work.end(code)
+	if killsWork {
+		tr.runner.killRemaining()
+	} else {
+		tr.work.end(code)
+	}
 }
 
-// killAsGitHub goes on after SIGINT, and returns when the steps that always run have ended.
+// repeat starts the job again, and returns when the new attempt waits, or has got past its first step.
+func (tr *trial) repeat() {
+	before := tr.state()
+	tr.runner.abandon(true)
+	tr.awaitState(func() bool {
+		queued := len(tr.state().GetWaiters()) > len(before.GetWaiters())
+		return queued || tr.stepIsQueued() || tr.work.count() > 1 || isClosed(tr.runner.ended)
+	})
+	if tr.phase != holding {
+		return
+	}
+	held, _, err := tr.site.client.CheckToken(tr.t.Context(), tr.lock, before.GetHolders()[0].GetToken())
+	check(tr.t, err)
+	if !held && tr.work.runs() {
+		tr.found(overlap)
+	}
+}
+
+// awaitLastStep returns when the step that always runs has ended, or waits for an earlier step.
+func (tr *trial) awaitLastStep() {
+	tr.awaitState(func() bool { return isClosed(tr.runner.ended) || tr.stepIsQueued() })
+}
+
+// stepIsQueued reports whether a step waits for the lock with which the steps of a build take turns.
+func (tr *trial) stepIsQueued() bool {
+	info, err := tr.site.client.GetLock(tr.t.Context(), tr.lock+"/"+build)
+	check(tr.t, err)
+	return len(info.GetWaiters()) > 0
+}
+
+// killAsGitHub goes on after SIGINT, up to the step that always runs.
 func (tr *trial) killAsGitHub() {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		waitAtMost(tr.pause, tr.runner.ended)
 		tr.runner.cancel(sig, false)
 	}
-	tr.await(tr.runner.ended)
+	tr.awaitLastStep()
 }
 
 // checkOverlap asks the work only after it has got the lock, so an answer proves that both had it.
@@ -242,12 +313,12 @@ func (tr *trial) judgeEnding() {
 		return
 	}
 	switch {
-	case tr.fault == leaderKilled && (tr.runner.failed || tr.work.count() == 0):
+	case tr.fault.harmless() && (tr.runner.failed || tr.work.count() == 0):
 		tr.found(givesUp)
-	case tr.fault != leaderKilled && !tr.runner.failed:
+	case !tr.fault.harmless() && !tr.runner.failed:
 		tr.found(hidesFailure)
 	}
-	if tr.fault.signal() != 0 && tr.work.count() > 1 {
+	if tr.fault.cancels() && tr.work.count() > 1 {
 		tr.found(startsCancelled)
 	}
 	if !tr.isFree() {
@@ -264,6 +335,14 @@ func (tr *trial) await(events ...chan struct{}) bool {
 		tr.found(hangs)
 	}
 	return happened
+}
+
+func (tr *trial) awaitState(reached func() bool) {
+	ctx, cancel := context.WithTimeout(tr.t.Context(), tr.patience)
+	defer cancel()
+	if !eventually(ctx, reached) {
+		tr.found(hangs)
+	}
 }
 
 func waitAtMost(limit time.Duration, events ...chan struct{}) bool {

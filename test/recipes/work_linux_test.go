@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"os/signal"
 	"strconv"
 	"sync"
@@ -16,7 +17,7 @@ import (
 const envWork = "RECIPES_WORK"
 
 // beWork reports each signal and each ping, and exits with the code that the test sends. A signal
-// does not end it, as if it had to clean up.
+// does not end it, as if it had to clean up. On request, it starts a daemon.
 func beWork(address string) {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM)
@@ -33,9 +34,22 @@ func beWork(address string) {
 		if code, err := strconv.Atoi(lines.Text()); err == nil {
 			os.Exit(code)
 		}
+		if lines.Text() == "daemon" {
+			startDaemon()
+			continue
+		}
 		fmt.Fprintln(test, "alive")
 	}
 	os.Exit(1)
+}
+
+// startDaemon passes on all inherited descriptors except the standard streams, as most daemons keep them.
+func startDaemon() {
+	daemon := exec.Command("sleep", "3600")
+	daemon.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if daemon.Start() != nil {
+		os.Exit(1)
+	}
 }
 
 // work is the test's side of a recipe's work. It controls the first process. Later ones succeed at once.
@@ -110,5 +124,7 @@ func (w *work) runs() bool {
 		return false
 	}
 }
+
+func (w *work) leaveDaemon() { fmt.Fprintln(w.first, "daemon") }
 
 func (w *work) end(code int) { fmt.Fprintln(w.first, code) }
