@@ -24,7 +24,8 @@ func TestDigestCoversAcquireFields(t *testing.T) {
 // Each field changes its waiter or its hold, and a snapshot restores both exactly.
 func TestSnapshotCarriesAcquireFields(t *testing.T) {
 	omitted := map[string]string{
-		"several": "it only decides whether the acquire is admitted",
+		"several":           "it only decides whether the acquire is admitted",
+		"refuse_named_pool": "it only decides whether the acquire is admitted",
 	}
 	acquirefields.Follow(t, omitted, func(t *testing.T, without, with *dlmv1.Acquire) bool {
 		return !slices.Equal(restoredLocks(t, without), restoredLocks(t, with))

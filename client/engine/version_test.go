@@ -126,3 +126,18 @@ func TestTakeoverInIdleUpgradedCluster(t *testing.T) {
 		t.Errorf("got %v, want the takeover of instance 3", r)
 	}
 }
+
+func TestRefuseNamedPoolNeedsVersion11(t *testing.T) {
+	for version, want := range map[uint64]bool{core.Version10: false, core.Version11: true} {
+		for _, also := range [][]string{nil, {"b"}} {
+			s := newScript(t, Config{})
+			s.e.OpenSession(s.now, 0, SessionOptions{})
+			s.grantOpen(s.linkToVersion(version), 7)
+			s.flush()
+			s.e.Lock(s.now, 0, 7, &dlmv1.Acquire{Lock: "a", Also: also, RefuseNamedPool: true})
+			if r := s.requests(); len(r) != 1 || r[0].GetAcquire().GetRefuseNamedPool() != want {
+				t.Errorf("version %d: the engine sends %v", version, r)
+			}
+		}
+	}
+}

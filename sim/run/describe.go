@@ -29,7 +29,7 @@ func Describe(p plan.Plan) string {
 	}
 	for i, a := range p.Actors {
 		fmt.Fprintf(&b, "  actor %d: client %d, starts at %v, TTL %v%s%s\n",
-			i, a.Client, a.Start, a.TTL, textIf(a.Attach, ", attaches"), textIf(a.ByHand, ", confirms by hand"))
+			i, a.Client, a.Start, a.TTL, textIf(a.Attach, ", attaches"), textIf(a.ByHand, ", confirms by hand")+textIf(a.Pinned, ", pinned"))
 		for _, op := range a.Ops {
 			fmt.Fprintf(&b, "    %s\n", fields(op))
 		}

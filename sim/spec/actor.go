@@ -13,6 +13,8 @@ type Actor struct {
 	Attach bool
 	// ByHand acknowledges revocations only by unlocking (engine.SessionOptions.ConfirmByHand).
 	ByHand bool `json:",omitempty"`
+	// Pinned opens pinned sessions, and may take over others' (engine.SessionOptions.Pinned).
+	Pinned bool `json:",omitempty"`
 	// GiveUp, if not 0, abandons some calls of every kind after up to this time.
 	GiveUp time.Duration `json:",omitempty"`
 	Ops    []Op
@@ -55,6 +57,8 @@ type Op struct {
 	Pool bool `json:",omitempty"`
 	// Selector chooses among the slots of a named pool.
 	Selector string `json:",omitempty"`
+	// RefuseNamedPool fails an exclusive acquire of a named pool.
+	RefuseNamedPool bool `json:",omitempty"`
 	// Clean and Disable mark the named slots when the work has ended.
 	Clean, Disable bool `json:",omitempty"`
 	// Also are further locks, which are acquired together with Lock.

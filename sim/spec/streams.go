@@ -40,4 +40,5 @@ const (
 	StreamShortLogs
 	StreamNamedSlots
 	StreamLabUpgrade
+	StreamSafeguards
 )

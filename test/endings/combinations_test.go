@@ -144,10 +144,11 @@ func TestCombinations(t *testing.T) {
 var knownNames = map[string]string{
 	"AtLeast": "an option", "LockDelay": "an option", "HoldLimit": "an option", "ReleaseInBackground": "an option",
 	"Shared": "a way", "Permits": "a way", "Pool": "a way", "Weight": "a way", "Reentrant": "a way",
-	"Select":   "a way",
-	"Wait":     "it has no effect after the grant",
-	"Value":    "only lookups use it",
-	"Finished": "an outcome", "NotStarted": "an outcome", "OutOfLease": "an outcome",
+	"Select":          "a way",
+	"Wait":            "it has no effect after the grant",
+	"RefuseNamedPool": "it has no effect after the grant",
+	"Value":           "only lookups use it",
+	"Finished":        "an outcome", "NotStarted": "an outcome", "OutOfLease": "an outcome",
 	"OutOfHoldLimit": "an outcome", "Aborted": "an outcome",
 }
 

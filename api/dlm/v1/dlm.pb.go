@@ -892,6 +892,10 @@ type Open struct {
 	// If the first 8 bytes are the ASCII text "operator" instead, the session is for administrative
 	// requests. It cannot acquire locks, and its default TTL is 30 s. A client with the operate
 	// permission can open 16 such sessions even if limits or quotas allow no more.
+	//
+	// If the first 8 bytes are "pinned::", the session is pinned to its process. From Batch.version 11,
+	// an Attach fails with REASON_INVALID unless its key begins in the same way. This prevents a mistake,
+	// and is no permission.
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// How long the session survives after its last renewal. 0 selects the cluster's default.
 	TtlNanos uint64 `protobuf:"varint,2,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
@@ -1309,9 +1313,13 @@ type Acquire struct {
 	// Since Batch.version 10, a term may also be KEY>=BOUND or KEY<BOUND. These compare numbers separated
 	// by dots, part by part: 17.10 is above 17.5, and 13 equals 13.0. Any other value matches neither, and
 	// any other bound is invalid. The operator directly follows the key.
-	Selector      string `protobuf:"bytes,16,opt,name=selector,proto3" json:"selector,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Selector string `protobuf:"bytes,16,opt,name=selector,proto3" json:"selector,omitempty"`
+	// Fails with REASON_OTHER_PERMITS if an exclusive acquire would take a pool with named slots as a
+	// whole. It has no effect on a waiter whose pool gets names later. Send it only if
+	// Hello.batch_version is at least 11.
+	RefuseNamedPool bool `protobuf:"varint,17,opt,name=refuse_named_pool,json=refuseNamedPool,proto3" json:"refuse_named_pool,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Acquire) Reset() {
@@ -1454,6 +1462,13 @@ func (x *Acquire) GetSelector() string {
 		return x.Selector
 	}
 	return ""
+}
+
+func (x *Acquire) GetRefuseNamedPool() bool {
+	if x != nil {
+		return x.RefuseNamedPool
+	}
+	return false
 }
 
 // Abandon is logged by the server when the call of an Acquire with `cancel_with_call` ends without
@@ -8202,7 +8217,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"KIND_LEASE\x10\x01\x12\x13\n" +
 	"\x0fKIND_HOLD_LIMIT\x10\x02\x12\x10\n" +
 	"\fKIND_ABORTED\x10\x03B\x0e\n" +
-	"\f_exit_status\"\xf7\x03\n" +
+	"\f_exit_status\"\xa3\x04\n" +
 	"\aAcquire\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12 \n" +
 	"\x04mode\x18\x02 \x01(\x0e2\f.dlm.v1.ModeR\x04mode\x12\"\n" +
@@ -8222,7 +8237,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"behind_own\x18\r \x01(\bR\tbehindOwn\x12$\n" +
 	"\x0emin_hold_nanos\x18\x0e \x01(\x04R\fminHoldNanos\x12\x12\n" +
 	"\x04pool\x18\x0f \x01(\bR\x04pool\x12\x1a\n" +
-	"\bselector\x18\x10 \x01(\tR\bselectorB\r\n" +
+	"\bselector\x18\x10 \x01(\tR\bselector\x12*\n" +
+	"\x11refuse_named_pool\x18\x11 \x01(\bR\x0frefuseNamedPoolB\r\n" +
 	"\v_wait_nanos\"M\n" +
 	"\aAbandon\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x1a\n" +

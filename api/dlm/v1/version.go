@@ -1,9 +1,15 @@
 package dlmv1
 
+// RefuseNamedPoolVersion is the first Batch.version with Acquire.refuse_named_pool.
+const RefuseNamedPoolVersion = 11
+
 // NeededVersion returns the first Batch.version that has all of the request's fields, or 0 if every
 // running cluster has them. A server of an earlier version would stop at the log entry.
 func (x *Request) NeededVersion() uint64 {
-	if x.needsComparisons() {
+	switch {
+	case x.GetAcquire().GetRefuseNamedPool():
+		return RefuseNamedPoolVersion
+	case x.needsComparisons():
 		return ComparisonsVersion
 	}
 	return 0

@@ -88,6 +88,9 @@ func (d *Digest) op(r *dlmv1.Request) {
 		if a.GetSelector() != "" {
 			d.Text(a.GetSelector())
 		}
+		if a.GetRefuseNamedPool() {
+			d.Num(36)
+		}
 	case *dlmv1.Request_ChangePool:
 		d.Num(33, uint64(op.ChangePool.GetKind()), op.ChangePool.GetSize(), op.ChangePool.GetSlot())
 		d.Text(op.ChangePool.GetPool())

@@ -80,7 +80,7 @@ func (a *actor) open() {
 		return
 	}
 	deadline := a.deadlineIn(sessionTimeout)
-	options := engine.SessionOptions{TTL: a.script.TTL, Label: "actor", ConfirmByHand: a.script.ByHand}
+	options := engine.SessionOptions{TTL: a.script.TTL, Label: "actor", ConfirmByHand: a.script.ByHand, Pinned: a.script.Pinned}
 	id := a.client.Engine.OpenSession(a.now(), deadline, options)
 	request := &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{TtlNanos: uint64(a.script.TTL)}}}
 	a.track(id, observe.Call{Deadline: deadline, Request: request}, a.opened)
@@ -88,7 +88,7 @@ func (a *actor) open() {
 
 func (a *actor) attach(session uint64, done func(engine.Completion)) {
 	deadline := a.deadlineIn(sessionTimeout)
-	options := engine.SessionOptions{ConfirmByHand: a.script.ByHand}
+	options := engine.SessionOptions{ConfirmByHand: a.script.ByHand, Pinned: a.script.Pinned}
 	id := a.client.Engine.AttachSession(a.now(), deadline, session, options)
 	request := &dlmv1.Request{Op: &dlmv1.Request_Attach{Attach: &dlmv1.Attach{}}}
 	a.track(id, observe.Call{Deadline: deadline, Session: session, Request: request}, done)

@@ -37,6 +37,7 @@ func acquireOf(op *spec.Op) *dlmv1.Acquire {
 	acquire := &dlmv1.Acquire{
 		Lock: op.Lock, Also: op.Also, WaitNanos: waitNanos(op), Value: bytes.Repeat([]byte("v"), max(op.Value, 1)),
 		HoldLimitNanos: uint64(op.HoldLimit), LockDelayNanos: uint64(op.LockDelay), MinHoldNanos: uint64(op.AtLeast),
+		RefuseNamedPool: op.RefuseNamedPool,
 	}
 	if op.Shared {
 		acquire.Mode = dlmv1.Mode_MODE_SHARED
