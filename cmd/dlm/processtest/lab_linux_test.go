@@ -133,10 +133,10 @@ func TestApplyUnderAnExclusiveHold(t *testing.T) {
 		"it waits for running jobs, and stops grants": {`
 			dlm pools disable phones moto --why 'swollen battery'; hold a --select os=ios
 			sed -i s/rack3/rack4/ file; exits 71 dlm pools apply file
-			dlm lock phones --wait 10m -- dlm pools apply file & queued 1
+			dlm lock phones --exclusive --wait 10m -- dlm pools apply file & queued 1
 			exits 71 pixel --try -- true
 			free a --clean; wait $!; disabled moto; dirt pixel moto iphone ipad
-			sed -i /ipad/d file; exits 71 dlm lock phones -- dlm pools apply file --prune
+			sed -i /ipad/d file; exits 71 dlm lock phones --exclusive -- dlm pools apply file --prune
 			dlm pools`, []string{"0 added, 3 changed", "swollen battery"}},
 	})
 }
@@ -182,7 +182,7 @@ func TestSeparateHold(t *testing.T) {
 			pixel -- sh -c 'touch held; until test -e go; do sleep 0.05; done
 				dlm lock phones --select os=ios --separate -- echo both' 2>log & job=$!
 			until test -e held; do sleep 0.05; done
-			dlm lock phones -q --label whole -- true & queued 1; touch go
+			dlm lock phones --exclusive -q --label whole -- true & queued 1; touch go
 			until test -s log; do sleep 0.05; done; cat log; exits 1 grep 'dlm release' log
 			dlm locks --deadlock
 			kill $!; wait $job`, []string{"may be a deadlock", ": behind whole", "queued behind whole", "both"}},

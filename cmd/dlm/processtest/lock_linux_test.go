@@ -562,7 +562,7 @@ func holderOf(t *testing.T, c *client.Client, lock string) uint64 {
 	return l.GetHolders()[0].GetSession()
 }
 
-// If another process attaches to dlm's session, dlm terminates the command.
+// If another process attaches to dlm's session as only the watchdog should, dlm terminates the command.
 func TestSessionTakeoverTerminatesCommand(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
@@ -574,7 +574,7 @@ func TestSessionTakeoverTerminatesCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := c.AttachSession(t.Context(), holderOf(t, c, "a")); err != nil {
+	if _, err := c.AttachSession(t.Context(), holderOf(t, c, "a"), client.WithPinned()); err != nil {
 		t.Fatal(err)
 	}
 	p.end(exitLost, "another process took over the session")

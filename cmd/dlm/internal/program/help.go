@@ -16,13 +16,15 @@ func flagGroups() []help.FlagGroup {
 		{Title: "Input", Flags: []string{"data", "follow"}},
 		{Title: "Waiting", Flags: []string{"try", "wait", "conflict-exit-code", "quiet"}},
 		{Title: "Modes, semaphores and pools", Flags: []string{
-			"and", "shared", "exclusive", "permits", "pool", "select", "weight", "separate", "disable-on-exit",
+			"and", "shared", "exclusive", "permits", "pool", "select", "weight", "separate",
 		}},
 		{Title: "Load", Flags: []string{"workers", "sessions", "connections", "rate", "deadline", "locks", "bytes"}},
 		{Title: "Session and hold", Flags: []string{
 			"session", "token", "ttl", "hold-limit", "at-least", "lock-delay", "label", "value",
 		}},
-		{Title: "Stopping the job", Flags: []string{"linger", "kill-after", "leave-running", "spare-daemons"}},
+		{Title: "The end of the job", Flags: []string{
+			"linger", "kill-after", "leave-running", "spare-daemons", "disable-on-exit",
+		}},
 		{Title: "Measurement", Flags: []string{"duration", "warmup", "runs", "admin", "beside"}},
 		{Title: "Output", Flags: []string{"export", "output"}},
 	}

@@ -137,6 +137,9 @@ func attachWithin(ctx context.Context, g *cli.Globals, f *acquiring.Flags, sessi
 	if err != nil {
 		c.Leave()
 		done()
+		if errors.Is(err, client.ErrInvalid) { // the session is pinned, and the server has said what to do
+			return nil, exit.Usagef("%s", explain.Text(err))
+		}
 		return nil, g.AsSessionEnd(session, err)
 	}
 	last := g.LastTokens(session)
