@@ -43,19 +43,20 @@ func TestOmittedWordChangesNothing(t *testing.T) {
 func TestLockDoesNotWaitForItsOwnScript(t *testing.T) {
 	const prelude = `take() { eval "$(dlm acquire "$@" --ttl 1h --export)"; }
 		stranger() { env -u DLM_SESSION dlm lock "$@" >/dev/null 2>&1; }
-		queued() { until dlm locks $1 | grep -q waiting; do sleep 0.05; done; }
-		refused() { exits 2 dlm lock "$@" -q -- touch ran; test ! -e ran; dlm check; }
+		queued() { until dlm locks $1 | grep -q waiting; do kill -0 $!; sleep 0.05; done; }
+		refused() { exits 2 dlm lock "$@" --wait 30s -q -- touch ran; test ! -e ran; dlm check; }
 		echo '{pool: phones, slots: [{name: a}, {name: b}]}' | dlm pools apply - >/dev/null
 		`
 	const says = "would wait for its own script"
 	runScripts(t, prelude, map[string][2]string{
-		"an exclusive hold":  {`take a; refused a; refused a --shared --wait 1h; exits 71 dlm lock a --try -- true`, says},
-		"one of several":     {`take b; refused a --and b`, says},
-		"under another lock": {`take a; refused b -- dlm lock c -- dlm lock a`, says},
-		"an earlier hold":    {`take a; dlm acquire b --session $DLM_SESSION; refused b`, says},
-		"a shared hold":      {`take a --shared; dlm lock a --shared -- true; refused a`, says},
-		"behind a writer":    {`take a --shared; stranger a -- true & queued a; refused a --shared; dlm release; wait`, says},
-		"a named slot":       {`take phones --select name=a; dlm lock phones --pool -- true; refused phones --select name=a`, says},
+		"an exclusive hold":    {`take a; refused a; refused a --shared; exits 71 dlm lock a --try -- true`, says},
+		"without a time limit": {`take a; exits 2 timeout 2m dlm lock a -- true`, says},
+		"one of several":       {`take b; refused a --and b`, says},
+		"under another lock":   {`take a; refused b -- dlm lock c -- dlm lock a`, says},
+		"an earlier hold":      {`take a; dlm acquire b --session $DLM_SESSION; refused b`, says},
+		"a shared hold":        {`take a --shared; dlm lock a --shared -- true; refused a`, says},
+		"behind a writer":      {`take a --shared; stranger a -- true & queued a; refused a --shared; dlm release; wait`, says},
+		"a named slot":         {`take phones --select name=a; dlm lock phones --pool -- true; refused phones --select name=a`, says},
 		"behind a claim": {`
 			take phones --select name=a; stranger phones --pool --weight 2 -- true & queued phones
 			refused phones --select name=b; dlm release; wait`, says},
