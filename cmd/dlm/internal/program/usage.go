@@ -90,7 +90,7 @@ const noFlag = "the default, so omit the flag"
 var flagEquivalents = map[string]string{
 	"-n": "--try", "--nb": "--try", "--nonblock": "--try", "--nonblocking": "--try",
 	"--timeout": "--wait, with a unit: --wait 10s", "-w": "--wait, with a unit: --wait 10s",
-	"-s": "--shared", "-x": noFlag, "-e": noFlag, "--exclusive": noFlag,
+	"-s": "--shared", "-x": noFlag, "-e": noFlag,
 	"-c": "-- sh -c 'COMMAND'", "--command": "-- sh -c 'COMMAND'", "--shell": "-- sh -c 'COMMAND'",
 	"-u": "'dlm release'", "--unlock": "'dlm release'",
 	"--child-exit-code": noFlag, "--pass-stdin": noFlag,
