@@ -162,7 +162,7 @@ func TestSeparateHold(t *testing.T) {
 		},
 		"it never waits for its own job": {
 			`
-			exits 2 dlm lock phones -- dlm lock phones --select os=ios --separate -- true
+			exits 2 dlm lock phones --exclusive -- dlm lock phones --select os=ios --separate -- true
 			exits 2 dlm lock phones --select os=android --weight 2 -- dlm lock phones --select name=pixel -- \
 				dlm lock phones --select host=rack3 --separate -- true
 			exits 2 pixel -- dlm lock phones --pool --separate -- true
