@@ -150,7 +150,7 @@ func TestHTTPComparisonsFailOnAnOlderCluster(t *testing.T) {
 		u.must("/v1/sessions", fields{}).wantParts(t, 200, `"named_slots"]`)
 		u.post(phonesLock+"/acquire", fields{"selector": "ram>=4"}).wantParts(t, 501, "unsupported")
 		u.batcher("b").expect(op(1, "acquire", "lock", "phones", "selector", "ram>=4"), 501, "unsupported")
-		u.must(phonesLock+"/acquire", fields{"selector": "os=ios"})
+		u.must(phonesLock+"/acquire", fields{"selector": "name=iphone"})
 	})
 }
 
