@@ -39,7 +39,8 @@ func TestImportersAreReusedUnlessTheyInlineTheMutant(t *testing.T) {
 		// The go command's own cache must not know these packages.
 		"m/m.go": "package m\n\n// " + w.root + "\n\n//go:noinline\nfunc Called() int {\n\treturn 1\n}\n\n" +
 			"func Inlined() int {\n\treturn 10\n}\n",
-		"sim/cmd/main.go": "package main\n\nimport \"m/m\"\n\nfunc main() { print(m.Called() + m.Inlined()) }\n",
+		"sim/cmd/main.go": "package main\n\n// " + w.root + "\n\nimport \"m/m\"\n\n" +
+			"func main() { print(m.Called() + m.Inlined()) }\n",
 	} {
 		path := filepath.Join(w.root, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
