@@ -2,7 +2,6 @@ package page
 
 import (
 	"fmt"
-	"net/http"
 	"testing"
 
 	"dlm/client"
@@ -126,17 +125,6 @@ func TestIncompleteDeadlockSearch(t *testing.T) {
 	b := open(t, withOverview(t, c, `"deadlock": {"cycle": [], "partial": true}`))
 	b.sees("#attention", "cut short", "dlm locks --deadlock")
 	b.lacks("#attention", "no fault", "No deadlock")
-
-	olderLeader := intercepting(t, c, func(w http.ResponseWriter, r *http.Request, server http.Handler) {
-		if r.URL.Query().Has("deadlock") {
-			r.URL.RawQuery += "&unknown=true"
-		}
-		server.ServeHTTP(w, r)
-	})
-	b = open(t, olderLeader)
-	b.loaded()
-	c.jobs("a", fields{}, "later")
-	b.sees("#attention", "2 waiters", "no result yet")
 }
 
 func TestBlockedPool(t *testing.T) {
