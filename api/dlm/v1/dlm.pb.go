@@ -1305,6 +1305,10 @@ type Acquire struct {
 	// Takes `weight` slots of a pool, whatever its size; see ChangePool. Requires MODE_SHARED and no
 	// permits. It fails with REASON_NOT_FOUND if the lock is not a pool.
 	Pool bool `protobuf:"varint,15,opt,name=pool,proto3" json:"pool,omitempty"`
+	// Fails with REASON_OTHER_PERMITS if an exclusive acquire would take a pool with named slots as a
+	// whole. It has no effect on a waiter whose pool gets names later. Send it only if
+	// Hello.batch_version is at least 11.
+	RefuseNamedPool bool `protobuf:"varint,17,opt,name=refuse_named_pool,json=refuseNamedPool,proto3" json:"refuse_named_pool,omitempty"`
 	// Takes only named slots that meet all of up to 8 terms, as in "os=android,name!=pixel-a". A missing
 	// attribute counts as empty. At most 1024 bytes. Requires `pool`, and excludes `also` and `replaces`.
 	// If fewer slots match than `weight`, the acquire fails with REASON_OTHER_PERMITS, and `limit` is their
@@ -1313,13 +1317,9 @@ type Acquire struct {
 	// Since Batch.version 10, a term may also be KEY>=BOUND or KEY<BOUND. These compare numbers separated
 	// by dots, part by part: 17.10 is above 17.5, and 13 equals 13.0. Any other value matches neither, and
 	// any other bound is invalid. The operator directly follows the key.
-	Selector string `protobuf:"bytes,16,opt,name=selector,proto3" json:"selector,omitempty"`
-	// Fails with REASON_OTHER_PERMITS if an exclusive acquire would take a pool with named slots as a
-	// whole. It has no effect on a waiter whose pool gets names later. Send it only if
-	// Hello.batch_version is at least 11.
-	RefuseNamedPool bool `protobuf:"varint,17,opt,name=refuse_named_pool,json=refuseNamedPool,proto3" json:"refuse_named_pool,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	Selector      string `protobuf:"bytes,16,opt,name=selector,proto3" json:"selector,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Acquire) Reset() {
@@ -1457,18 +1457,18 @@ func (x *Acquire) GetPool() bool {
 	return false
 }
 
-func (x *Acquire) GetSelector() string {
-	if x != nil {
-		return x.Selector
-	}
-	return ""
-}
-
 func (x *Acquire) GetRefuseNamedPool() bool {
 	if x != nil {
 		return x.RefuseNamedPool
 	}
 	return false
+}
+
+func (x *Acquire) GetSelector() string {
+	if x != nil {
+		return x.Selector
+	}
+	return ""
 }
 
 // Abandon is logged by the server when the call of an Acquire with `cancel_with_call` ends without
@@ -2729,8 +2729,8 @@ type Members struct {
 	Members []*Member              `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
 	// The IDs of recently removed members. They cannot rejoin, because they have missed log entries.
 	Removed []uint64 `protobuf:"varint,2,rep,packed,name=removed,proto3" json:"removed,omitempty"`
-	// Earlier clusters that permanently lost their quorum, and from whose survivor this cluster was
-	// recovered. Their remaining members must stop.
+	// Earlier clusters from whose survivor or backup this cluster was created. The remaining members of
+	// one that it was recovered from must stop.
 	Former        []*Former `protobuf:"bytes,3,rep,name=former,proto3" json:"former,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2787,15 +2787,16 @@ func (x *Members) GetFormer() []*Former {
 	return nil
 }
 
-// Former describes a cluster that was replaced by a recovery from quorum loss.
+// Former describes a cluster that was replaced by a recovery from quorum loss. After a restore it has
+// only quiet_until.
 type Former struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId []byte                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The member from which the new cluster was recovered, followed by all members that it knew.
 	Survivor uint64    `protobuf:"varint,2,opt,name=survivor,proto3" json:"survivor,omitempty"`
 	Members  []*Member `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
-	// The new cluster opens no sessions, and so grants no locks, before this stamp. Until then,
-	// clients of the former cluster may still believe that they hold locks. 0 means no waiting
+	// The new cluster opens only operator sessions, and so grants no locks, before this stamp. Until
+	// then, clients of the former cluster may still believe that they hold locks. 0 means no waiting
 	// period.
 	QuietUntil    uint64 `protobuf:"varint,4,opt,name=quiet_until,json=quietUntil,proto3" json:"quiet_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -7117,7 +7118,10 @@ type Status struct {
 	LastToken     uint64                 `protobuf:"varint,11,opt,name=last_token,json=lastToken,proto3" json:"last_token,omitempty"`
 	Limits        *Limits                `protobuf:"bytes,12,opt,name=limits,proto3" json:"limits,omitempty"`
 	// The name under which the caller is authenticated, or "" if it is not.
-	Caller        string `protobuf:"bytes,13,opt,name=caller,proto3" json:"caller,omitempty"`
+	Caller string `protobuf:"bytes,13,opt,name=caller,proto3" json:"caller,omitempty"`
+	// How much longer a restored or recovered cluster opens only operator sessions, and so grants no
+	// locks; see Former.quiet_until. 0 = it does not wait.
+	QuietNanos    uint64 `protobuf:"varint,14,opt,name=quiet_nanos,json=quietNanos,proto3" json:"quiet_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7241,6 +7245,13 @@ func (x *Status) GetCaller() string {
 		return x.Caller
 	}
 	return ""
+}
+
+func (x *Status) GetQuietNanos() uint64 {
+	if x != nil {
+		return x.QuietNanos
+	}
+	return 0
 }
 
 // ClientFrame is a batch of whatever the client is ready to send.
@@ -7874,7 +7885,8 @@ func (x *ChangeMembersAnswer) GetDone() bool {
 	return false
 }
 
-// FoundRequest bootstraps a cluster from empty servers that are waiting to join each other.
+// FoundRequest bootstraps a cluster from one empty server, or from several that are waiting to join
+// each other. Under TLS the caller becomes the cluster's only operator.
 type FoundRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The requester's name, for the server's log.
@@ -8236,9 +8248,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\n" +
 	"behind_own\x18\r \x01(\bR\tbehindOwn\x12$\n" +
 	"\x0emin_hold_nanos\x18\x0e \x01(\x04R\fminHoldNanos\x12\x12\n" +
-	"\x04pool\x18\x0f \x01(\bR\x04pool\x12\x1a\n" +
-	"\bselector\x18\x10 \x01(\tR\bselector\x12*\n" +
-	"\x11refuse_named_pool\x18\x11 \x01(\bR\x0frefuseNamedPoolB\r\n" +
+	"\x04pool\x18\x0f \x01(\bR\x04pool\x12*\n" +
+	"\x11refuse_named_pool\x18\x11 \x01(\bR\x0frefuseNamedPool\x12\x1a\n" +
+	"\bselector\x18\x10 \x01(\tR\bselectorB\r\n" +
 	"\v_wait_nanos\"M\n" +
 	"\aAbandon\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x1a\n" +
@@ -8771,7 +8783,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x10DownloadProgress\x12%\n" +
 	"\x0ereceived_bytes\x18\x01 \x01(\x04R\rreceivedBytes\x12\x1f\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04R\n" +
-	"totalBytes\"\xf0\x02\n" +
+	"totalBytes\"\x91\x03\n" +
 	"\x06Status\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x1b\n" +
@@ -8788,7 +8800,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\n" +
 	"last_token\x18\v \x01(\x04R\tlastToken\x12&\n" +
 	"\x06limits\x18\f \x01(\v2\x0e.dlm.v1.LimitsR\x06limits\x12\x16\n" +
-	"\x06caller\x18\r \x01(\tR\x06caller\"^\n" +
+	"\x06caller\x18\r \x01(\tR\x06caller\x12\x1f\n" +
+	"\vquiet_nanos\x18\x0e \x01(\x04R\n" +
+	"quietNanos\"^\n" +
 	"\vClientFrame\x12+\n" +
 	"\brequests\x18\x01 \x03(\v2\x0f.dlm.v1.RequestR\brequests\x12\"\n" +
 	"\x05reads\x18\x02 \x03(\v2\f.dlm.v1.ReadR\x05reads\"\xb0\x01\n" +

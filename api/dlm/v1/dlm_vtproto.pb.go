@@ -6188,6 +6188,11 @@ func (m *Status) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.QuietNanos != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.QuietNanos))
+		i--
+		dAtA[i] = 0x70
+	}
 	if len(m.Caller) > 0 {
 		i -= len(m.Caller)
 		copy(dAtA[i:], m.Caller)
@@ -9619,6 +9624,9 @@ func (m *Status) SizeVT() (n int) {
 	l = len(m.Caller)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.QuietNanos != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.QuietNanos))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -25197,6 +25205,25 @@ func (m *Status) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Caller = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field QuietNanos", wireType)
+			}
+			m.QuietNanos = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.QuietNanos |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

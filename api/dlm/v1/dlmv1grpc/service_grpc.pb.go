@@ -423,9 +423,8 @@ type GroupClient interface {
 	// lose quorum fails with FAILED_PRECONDITION and an explanation, before anything is changed. An
 	// ID that never belonged to a member fails with NOT_FOUND.
 	ChangeMembers(ctx context.Context, in *v1.ChangeMembersRequest, opts ...grpc.CallOption) (*v1.ChangeMembersAnswer, error)
-	// Found bootstraps a cluster from servers that were started to join each other and do not belong
-	// to a cluster yet. It fails with FAILED_PRECONDITION unless all of them respond and all of their
-	// data directories are empty.
+	// Found bootstraps a cluster from this server and those that it was started to join. It fails with
+	// FAILED_PRECONDITION unless all of them respond and all of their data directories are empty.
 	Found(ctx context.Context, in *v1.FoundRequest, opts ...grpc.CallOption) (*v1.FoundAnswer, error)
 }
 
@@ -467,9 +466,8 @@ type GroupServer interface {
 	// lose quorum fails with FAILED_PRECONDITION and an explanation, before anything is changed. An
 	// ID that never belonged to a member fails with NOT_FOUND.
 	ChangeMembers(context.Context, *v1.ChangeMembersRequest) (*v1.ChangeMembersAnswer, error)
-	// Found bootstraps a cluster from servers that were started to join each other and do not belong
-	// to a cluster yet. It fails with FAILED_PRECONDITION unless all of them respond and all of their
-	// data directories are empty.
+	// Found bootstraps a cluster from this server and those that it was started to join. It fails with
+	// FAILED_PRECONDITION unless all of them respond and all of their data directories are empty.
 	Found(context.Context, *v1.FoundRequest) (*v1.FoundAnswer, error)
 	mustEmbedUnimplementedGroupServer()
 }
