@@ -6,8 +6,8 @@ import dlmv1 "dlm/api/dlm/v1"
 // had more than one. The caller must not modify them. Raft's configuration says which are voters.
 func (c *Core) Members() *dlmv1.Members { return c.members }
 
-// QuietUntil returns the cluster time before which no session may be opened. Until then, clients of
-// the cluster from which this one was recovered may still believe that they hold locks.
+// QuietUntil returns the cluster time before which only operator sessions may be opened. Until then,
+// clients of the cluster that this one replaces may still believe that they hold locks.
 func (c *Core) QuietUntil() (stamp uint64) {
 	for _, f := range c.members.GetFormer() {
 		stamp = max(stamp, f.GetQuietUntil())

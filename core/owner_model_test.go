@@ -71,7 +71,10 @@ func (m *tenants) newKey(prefix string) []byte {
 }
 
 func (m *tenants) mayOperate(caller string) bool {
-	return !m.withdrawn[caller] && (!m.restricted || permission.ClientName(caller) == "root")
+	if !m.restricted {
+		return permission.TokenIDOf(caller) == ""
+	}
+	return !m.withdrawn[caller] && permission.ClientName(caller) == "root"
 }
 
 func (m *tenants) owns(caller string, s *tenantSession) bool {

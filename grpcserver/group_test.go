@@ -88,6 +88,11 @@ func (c *comrade) stop() {
 }
 
 func (c *comrade) run(l net.Listener) {
+	ensureCluster(c.t, c.o)
+	c.runAsItIs(l)
+}
+
+func (c *comrade) runAsItIs(l net.Listener) {
 	c.running.Go(func() {
 		var err error
 		for starts := 1; ; starts++ {

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/metadata"
-
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/wire"
@@ -26,8 +24,7 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return b.RoundTripper.RoundTrip(r)
 }
 
-// withRights installs permissions for the principals ci and other, and returns a user for each. It
-// takes two steps, because only an authenticated client may restrict access.
+// withRights installs permissions for the principals ci and other, and returns a user for each.
 func withRights(t *testing.T, s *running, u httpUser, lines string) (ci, other httpUser) {
 	t.Helper()
 	tokens := ""
@@ -36,18 +33,11 @@ func withRights(t *testing.T, s *running, u httpUser, lines string) (ci, other h
 	}
 	c, conn := s.connect()
 	defer conn.Close()
-	ctx := t.Context()
 	session := must(t, c, open("r", time.Minute))
-	for version, text := range []string{tokens, tokens + "root operate\n" + lines} {
-		_, err := c.Call(ctx, &dlmv1.Request{
-			Session: session.GetSession(), Instance: session.GetInstance(), Sequence: uint64(version + 1),
-			Op: &dlmv1.Request_SetRights{SetRights: &dlmv1.SetRights{Rights: &dlmv1.Rights{Version: uint64(version), Text: text}}},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		ctx = metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+wire.TokenPrefix+"root")
-	}
+	must(t, c, &dlmv1.Request{
+		Session: session.GetSession(), Instance: session.GetInstance(), Sequence: 1,
+		Op: &dlmv1.Request_SetRights{SetRights: &dlmv1.SetRights{Rights: &dlmv1.Rights{Text: tokens + "root operate\n" + lines}}},
+	})
 	as := func(who string) httpUser {
 		return httpUser{t, &http.Client{Transport: bearer{u.c.Transport, wire.TokenPrefix + who}}}
 	}

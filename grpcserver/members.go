@@ -11,6 +11,7 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/core"
 	"dlm/grpcserver/internal/audit"
 	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/startup"
@@ -91,8 +92,13 @@ func (s *Server) mayOperate(ctx context.Context, what string) error {
 // Found implements the RPC. It returns when every server that Join names durably belongs to the new
 // cluster.
 func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.FoundAnswer, error) {
-	servers, err := s.starter.Bootstrap(ctx, int(r.GetExpect()))
-	if caller := listener.Caller(ctx); err == nil {
+	caller := listener.Caller(ctx)
+	var servers []string
+	permissions, err := s.firstPermissions(caller)
+	if err == nil {
+		servers, err = s.starter.Bootstrap(ctx, int(r.GetExpect()), permissions)
+	}
+	if err == nil {
 		s.audit.Action("found", "an operator is bootstrapping a cluster on this server", caller, "by", audit.Clip(r.GetBy()), "with", s.opts.Join)
 	} else if !errors.Is(err, startup.ErrBusy) {
 		s.audit.Refused("found", "bootstrap refused", caller, "by", audit.Clip(r.GetBy()), "error", err)
@@ -116,4 +122,13 @@ func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.
 		return nil, status.Error(codes.DeadlineExceeded, err.Error())
 	}
 	return &dlmv1.FoundAnswer{ClusterId: s.self.Cluster[:]}, nil
+}
+
+// firstPermissions returns those with which a caller would bootstrap a cluster. Without TLS callers have
+// no names, so there are none.
+func (s *Server) firstPermissions(caller string) (string, error) {
+	if s.opts.keys == nil || s.starter.Phase() == admission.Running {
+		return "", nil
+	}
+	return core.FirstPermissions(caller)
 }

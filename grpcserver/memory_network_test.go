@@ -59,8 +59,8 @@ func (n *memoryNetwork) DialContext(ctx context.Context, _, address string) (net
 	return c, err
 }
 
-// startMember starts a member with an empty directory, and waits until it has opened that.
-func (n *memoryNetwork) startMember(ctx context.Context, t *testing.T, port int, join ...string) *comrade {
+// newMember prepares a member with an empty directory.
+func (n *memoryNetwork) newMember(t *testing.T, port int, join ...string) (*comrade, net.Listener) {
 	t.Helper()
 	l, err := n.listen(fmt.Sprint("127.0.0.1:", port))
 	if err != nil {
@@ -69,6 +69,13 @@ func (n *memoryNetwork) startMember(ctx context.Context, t *testing.T, port int,
 	m := newMember(t, t.TempDir(), l, join...)
 	m.listenAgain = n.listen
 	m.o.Advertise, m.o.Network, m.o.Clock = m.address, n, n.clock
+	return m, l
+}
+
+// startMember starts such a member, and waits until it has opened its directory.
+func (n *memoryNetwork) startMember(ctx context.Context, t *testing.T, port int, join ...string) *comrade {
+	t.Helper()
+	m, l := n.newMember(t, port, join...)
 	m.run(l)
 	select {
 	case <-m.started:

@@ -45,7 +45,6 @@ var errUnprovenMember = errors.New("the cluster has permissions, and the other s
 // servePeer serves another server's connection, after its preface.
 func (s *Server) servePeer(c *listener.Conn) {
 	listener.DetectSilence(c)
-	defer s.starter.Handshaking()()
 	_ = s.withPeer(c, func(in transport.Incoming) error {
 		return s.starter.Mesh.Accept(in, func() bool { return s.mux.AdmitMember(c) })
 	})

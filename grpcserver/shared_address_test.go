@@ -95,3 +95,15 @@ func TestSharedAddressNeedsTheOverride(t *testing.T) {
 		t.Fatal("the override has no effect")
 	}
 }
+
+func TestBootstrapAloneRefusesATakenAddress(t *testing.T) {
+	running, l := startMember(t), listenForTest(t)
+	openAndServe(t, Options{Dir: t.TempDir(), Listener: l, Advertise: running.address, PeerSecret: running.o.PeerSecret})
+	c, err := client.Dial(l.Addr().String())
+	check(t, err)
+	defer c.Close()
+	<-running.server().Serving()
+	if _, err := c.Bootstrap(timeout(t), "test", 0); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), running.address) {
+		t.Errorf("the bootstrap is not refused: %v", err)
+	}
+}

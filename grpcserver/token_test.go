@@ -136,7 +136,7 @@ func TestAccessToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer bob.Close()
-	if right, err := bob.TestRight(timeout(t), "", "operate", ""); err != nil || right.Who != "Bob Smith" || !right.Allowed {
+	if right, err := bob.TestRight(timeout(t), "", "acquire", "a"); err != nil || right.Who != "Bob Smith" || !right.Allowed {
 		t.Errorf("the other one: %+v, %v", right, err)
 	}
 }
@@ -213,16 +213,11 @@ func TestLossesNeedReadPermission(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	alice, err := client.Dial(address, client.WithToken(func() (string, error) { return tokens["alice"], nil }))
+	rights, err := anybody.Rights(timeout(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer alice.Close()
-	rights, err := alice.Rights(timeout(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := alice.SetRights(timeout(t), rights.GetVersion(), rights.GetText()+"alice operate\nbob read web/*\n"); err != nil {
+	if err := anybody.SetRights(timeout(t), rights.GetVersion(), rights.GetText()+"alice operate\nbob read web/*\n"); err != nil {
 		t.Fatal(err)
 	}
 	for who, want := range map[string][]string{"alice": {"web/2", "db", "web/1"}, "bob": {"web/2", "web/1"}, "nobody": nil} {

@@ -2,6 +2,7 @@ package grpcserver
 
 import (
 	"context"
+	"errors"
 	"net"
 	"runtime"
 	"strings"
@@ -14,8 +15,10 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/api/dlm/v1/dlmv1grpc"
+	"dlm/grpcserver/internal/datadir"
 	"dlm/internal/memnet"
 	"dlm/test/kit/ports"
+	"dlm/wal"
 )
 
 // running is a server under test with its Serve on the way.
@@ -54,6 +57,7 @@ func startOn(t *testing.T, o Options, l net.Listener, dial func(context.Context,
 		origin := time.Now()
 		o.Clock = func() time.Duration { return time.Since(origin) }
 	}
+	ensureCluster(t, o)
 	s, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
@@ -67,6 +71,25 @@ func startOn(t *testing.T, o Options, l net.Listener, dial func(context.Context,
 		t.Fatalf("the server ended before it served: %v", err)
 	}
 	return r
+}
+
+// ensureCluster gives a server that would wait for a bootstrap an existing cluster without permissions.
+func ensureCluster(t testing.TB, o Options) {
+	t.Helper()
+	if len(o.Join) > 0 || !o.mayBeMember() {
+		return
+	}
+	config := o.withDefaults().startup().Dir
+	if exists, err := wal.Exists(config.FS, config.Path); exists || err != nil {
+		return
+	}
+	dir, err := datadir.Lock(config)
+	if err == nil {
+		err = errors.Join(dir.Create(func(uint64) (datadir.Origin, error) { return datadir.Origin{}, nil }), dir.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // stop is graceful.

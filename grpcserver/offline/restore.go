@@ -36,8 +36,10 @@ type Restored struct {
 // [ErrClock] if it can tell that the clock is behind. After a failed restore, dir holds nothing
 // that a server would start from. If the caller is root, the files belong to the owner of dir, or
 // of its parent if dir is missing.
-func Restore(dir string, from io.Reader, floor uint64) (Restored, error) {
-	return restore(dir, osfs.OwnerOf(dir), from, core.Rebirth{TokenFloor: floor})
+//
+// The new cluster grants no lock until it has run for wait.
+func Restore(dir string, from io.Reader, floor uint64, wait time.Duration) (Restored, error) {
+	return restore(dir, osfs.OwnerOf(dir), from, core.Rebirth{TokenFloor: floor, QuietFor: wait})
 }
 
 func restore(dir string, owner osfs.Owner, from io.Reader, how core.Rebirth) (Restored, error) {

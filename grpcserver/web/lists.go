@@ -221,6 +221,7 @@ type statusOut struct {
 	Files     uint64 `json:"files" doc:"Number of files."`
 	LastToken uint64 `json:"last_token" doc:"Highest fencing token granted so far."`
 	Caller    string `json:"caller,omitempty" doc:"Name under which the caller is authenticated."`
+	QuietMS   uint64 `json:"quiet_ms,omitempty" doc:"How much longer a restored or recovered cluster grants no locks."`
 
 	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover, upgrade_wait, batch, endings, batch_also, batch_delete, pools and named_slots. Servers that lack this field have none of them."`
 }
@@ -235,6 +236,7 @@ func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {
 		Version: s.GetVersion(), ClusterID: hex.EncodeToString(s.GetClusterId()), MemberID: memberid.Format(s.GetMemberId()),
 		Term: s.GetTerm(), Index: s.GetIndex(), Sessions: s.GetSessions(), Locks: s.GetLocks(), Waiters: s.GetWaiters(), Files: s.GetFiles(),
 		LastToken: s.GetLastToken(), Caller: s.GetCaller(), Features: h.features(),
+		QuietMS: (s.GetQuietNanos() + 999_999) / 1e6,
 	}, nil
 }
 

@@ -40,12 +40,9 @@ func TestPageWithToken(t *testing.T) {
 	held := lock(t, session, "reports/daily")
 	token, err := anybody.NewToken(t.Context(), "ann")
 	check(err)
-	ann, err := client.Dial(address, client.WithToken(func() (string, error) { return token, nil }))
+	rights, err := anybody.Rights(t.Context())
 	check(err)
-	defer ann.Close()
-	rights, err := ann.Rights(t.Context())
-	check(err)
-	check(ann.SetRights(t.Context(), rights.GetVersion(), rights.GetText()+"ann operate\n"))
+	check(anybody.SetRights(t.Context(), rights.GetVersion(), rights.GetText()+"ann operate\n"))
 
 	const asks, lists = `!document.querySelector("#signin").hidden`, `document.querySelector("#rows").innerText.includes("reports/daily")`
 	enter := func(text string) {

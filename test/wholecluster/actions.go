@@ -1,7 +1,6 @@
 package wholecluster
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 
 	"dlm/client"
 	"dlm/core"
-	"dlm/replica/backup"
 )
 
 // procedures holds what the operator does for each action. Each with faults calls inject once. Most return
@@ -88,8 +86,7 @@ var procedures = map[action]func(*world, step){
 
 func (w *world) grow(s step) {
 	first := w.enlist(w.newMachine(w.emptyDir()))
-	w.start(first, flags{})
-	w.awaitReady(first)
+	w.startAlone(first)
 	w.stop(sigterm, first)
 	w.image = w.copyDir(first.dir, imaged)
 	w.start(first, flags{})
@@ -102,6 +99,18 @@ func (w *world) grow(s step) {
 		w.start(w.enlist(w.newMachine(w.emptyDir())), s.flags)
 	}
 	w.inject(s)
+}
+
+// startAlone starts an empty server without --join, and makes it a cluster of its own.
+func (w *world) startAlone(m *machine) {
+	w.start(m, flags{})
+	w.await(func() error {
+		if m.ready() {
+			return nil
+		}
+		return errors.Join(fmt.Errorf("%s is not ready", m.name), w.tryBootstrap(m, 0))
+	})
+	w.observe(m)
 }
 
 // grantLocks has one server grant locks that nobody else asks for.
@@ -195,8 +204,7 @@ func (w *world) add(s step) {
 		w.addDuringReboot(s, m)
 		return
 	case firstStart, usedAlone:
-		w.start(m, flags{})
-		w.awaitReady(m)
+		w.startAlone(m)
 		defect := foreign
 		if s.variant == usedAlone {
 			w.grantLocks(m, 1)
@@ -207,7 +215,7 @@ func (w *world) add(s step) {
 	case fromImage:
 		m.dir = w.copyDir(w.image, imaged)
 	case fromBackup:
-		m.dir = w.restoredDir(w.backUp())
+		m.dir = w.restoredDir(w.backUp(), core.Rebirth{})
 		m.dir.defect = restored
 	}
 	if s.variant != "" {
@@ -286,9 +294,6 @@ func (w *world) wipe(s step) {
 	}
 	w.cycle(s, m, func() { m.dir = w.emptyDir() })
 	w.inject(s)
-	if s.flags.join == joinNone {
-		m.dir.defect, m.dir.stray = foreign, &stray{exception: silentPeers}
-	}
 	switch s.variant {
 	case coldStart:
 		w.pause(4 * time.Second)
@@ -438,8 +443,7 @@ func (w *world) move(s step) {
 func (w *world) misjoin(s step) {
 	w.settle()
 	w.neighbour = w.newMachine(w.emptyDir())
-	w.start(w.neighbour, flags{})
-	w.awaitReady(w.neighbour)
+	w.startAlone(w.neighbour)
 	m := w.pick(s.machine)
 	before := m.flags
 	w.cycle(s, m, func() {})
@@ -448,62 +452,4 @@ func (w *world) misjoin(s step) {
 	w.stop(sigterm, m)
 	w.start(m, before)
 	w.retire(w.neighbour)
-}
-
-// restore recovers from the loss of all directories, as the manual describes.
-func (w *world) restore(s step) {
-	w.settle()
-	data := w.backUp()
-	w.pause(2 * time.Second) // these grants are not in the backup
-	boot := w.stop(s.stop, w.fleet...)
-	first := w.pick(s.machine)
-	if s.flags.join == joinOne {
-		first = w.fleet[0]
-	}
-	survivor := w.next(first).dir
-	w.pause(s.down + w.plan.rtt)
-	w.ledger.forgetHolds()
-	w.cluster, w.redundant = "", false
-	for _, m := range w.fleet {
-		m.dir = w.emptyDir()
-		w.start(m, s.flags)
-	}
-	first.dir = w.restoredDir(data)
-	w.start(first, flags{})
-	boot()
-	w.inject(s)
-	w.awaitLease()
-	if s.variant == oldMemberReturns { // it lists the new members' addresses as those of its own
-		w.settle()
-		ghost := w.newMachine(survivor)
-		w.start(ghost, flags{join: s.flags.join})
-		w.pause(4*time.Second + 10*w.plan.rtt)
-		w.retire(ghost)
-	}
-}
-
-func (w *world) backUp() []byte {
-	var data bytes.Buffer
-	w.await(func() error {
-		data.Reset()
-		return w.ask(w.fleet, func(ctx context.Context, c *client.Client) error { return c.Backup(ctx, &data, 0) })
-	})
-	return data.Bytes()
-}
-
-// restoredDir does what dlm restore does, which itself writes to the real file system only.
-func (w *world) restoredDir(data []byte) *directory {
-	d := w.emptyDir()
-	target := backup.Target{MemberID: w.rng.Uint64() | 1, Rebirth: core.Rebirth{WallMillis: uint64(time.Now().UnixMilli())}}
-	for i := range target.ClusterID {
-		target.ClusterID[i] = byte(w.rng.Uint32())
-	}
-	r, err := backup.NewReader(bytes.NewReader(data))
-	if err == nil {
-		_, err = backup.Restore(d.disk.sim.FS(), dataDir, r, target)
-	}
-	if err != nil {
-		w.ledger.fail("a backup cannot be restored: %v", err)
-	}
-	return d
 }

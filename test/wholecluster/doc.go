@@ -4,6 +4,7 @@
 //
 //	draw.go, plan.go             a seed becomes a plan: steps, each with its faults
 //	actions.go, operator.go      what the operator does in a step, and how it waits and repairs
+//	restore.go                   a restore or a recovery, also beside running holders
 //	faults.go                    what breaks meanwhile
 //	routes.go                    dead addresses, a load balancer, and clients that must get past them
 //	holders.go                   fleet plans: hundreds of clients, and the connections that they open
@@ -35,6 +36,8 @@
 //   - A lock has one holder across all processes, no token is granted twice, and tokens grow.
 //   - That holds for tokens also after all machines are rolled back, and a newer copy that boots
 //     late is fenced. Tokens follow no implausible clock, and no minority of clocks.
+//   - A restored or recovered cluster grants no lock that a job of the old one still holds, and a member
+//     that returns empty creates no cluster, whether or not it hears the others.
 //   - In a download plan the late member is fenced, or has the cluster's files. A sound one is never fenced.
 //   - Nothing panics, and no goroutine outlives its server or client.
 //   - Within 60 seconds after the last fault has healed, the members are exactly the machines in

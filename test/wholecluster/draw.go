@@ -227,7 +227,7 @@ func drawStep(t *rapid.T, size int, haveImage bool) step {
 	case actMisjoin:
 		s.flags = drawFlags(t, joinForeign)
 	case actRestore:
-		s.variant = oneOf(t, "", oldMemberReturns, oldMemberReturns)
+		s.variant = oneOf(t, "", oldMemberReturns, oldMemberReturns, besideHolders, besideHolders, recoverBesideHolders)
 	}
 	return s
 }

@@ -218,8 +218,7 @@ func (w *world) trustIssuer(s step) {
 		o.Date = func() time.Time { return in.dateOn(m) }
 		o.OIDC = in.serverOptions(&fetchCounter{w: w, server: m.name})
 	}
-	w.start(w.fleet[0], flags{})
-	w.awaitReady(w.fleet[0])
+	w.startAlone(w.fleet[0])
 	for _, m := range w.fleet[1:] {
 		w.start(m, flags{join: joinAll})
 	}

@@ -67,7 +67,13 @@ func (w *world) startTenants(s step) {
 	}
 	operator := w.dial(w.opsHost, w.listed.Load().addresses...)
 	context.AfterFunc(w.ctx, operator.Leave)
-	w.complete(func(ctx context.Context) error { return operator.SetRights(ctx, 0, rules) })
+	w.complete(func(ctx context.Context) error {
+		first, err := operator.Rights(ctx)
+		if err != nil {
+			return err
+		}
+		return operator.SetRights(ctx, first.GetVersion(), rules)
+	})
 	w.complete(func(ctx context.Context) (err error) {
 		in.queue.hold, err = lockInNewSession(ctx, operator, queuedLock, time.Hour)
 		return err

@@ -116,6 +116,17 @@ func (l *ledger) forgetHolds() {
 	l.leases = nil
 }
 
+// forgetLeases ends only the holds of an hour, which no plan can wait for.
+func (l *ledger) forgetLeases() {
+	l.excuseFor(0)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, lock := range l.leases {
+		delete(l.holds, lock)
+	}
+	l.leases = nil
+}
+
 func (l *ledger) fail(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

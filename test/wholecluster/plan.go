@@ -113,6 +113,9 @@ const (
 	swapTwo variant = "by swapping it with another member's" // actMove
 
 	oldMemberReturns variant = "before a member of the old cluster returns" // actRestore
+	// In these the operator waits for nobody, and gives --wait the longest TTL.
+	besideHolders        variant = "beside running holders"
+	recoverBesideHolders variant = "from a survivor's directory, beside running holders"
 
 	deadInName      variant = "by a name with dead entries" // actReroute
 	deadInList      variant = "by a list with dead entries"

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"dlm/core"
 	"dlm/test/kit/testsize"
 )
 
@@ -71,7 +72,7 @@ func TestWorldRejectsWrongServers(t *testing.T) {
 		{"a new member ID", rejoins(flags{}), "changed its identity without --rejoin"},
 		{"a needless rejoin", rejoins(flags{rejoin: true}), "gave up a sound directory"},
 		{"an exit", func(w *world) { w.checkExit(outsider(w), errors.New("out of memory")) }, "unexpected exit"},
-		{"garbage as a backup", func(w *world) { w.restoredDir([]byte("garbage")) }, "cannot be restored"},
+		{"garbage as a backup", func(w *world) { w.restoredDir([]byte("garbage"), core.Rebirth{}) }, "cannot be restored"},
 	})
 }
 

@@ -3,6 +3,7 @@ package permission
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"slices"
 	"strings"
 )
 
@@ -107,4 +108,11 @@ func (t *Table) TokenExpiry(id string) uint64 { return t.Tokens.expiry(id) }
 func (t *Table) Accepts(a *AccessToken) bool {
 	b := t.TokenByID(a.ID)
 	return b != nil && b.Who == a.Who && !b.Withdrawn
+}
+
+// HasOperatorToken reports whether a token that is not withdrawn and does not expire may operate.
+func (t *Table) HasOperatorToken() bool {
+	return slices.ContainsFunc(t.Tokens.order, func(a *AccessToken) bool {
+		return !a.Withdrawn && a.expires == 0 && t.AllowingLine(a.Who, Need{Verb: Operate}) > 0
+	})
 }

@@ -54,26 +54,34 @@ func (d *Dir) Open() (err error) {
 	return err
 }
 
-// Create makes a store with a new member ID. It belongs to the cluster that findCluster returns, or
-// to a new cluster if that is nil.
-func (d *Dir) Create(findCluster func(member uint64) ([]byte, error)) error {
+// Origin says where a new store gets its state from.
+type Origin struct {
+	// Cluster is the ID of the cluster to join, or nil for a new one.
+	Cluster []byte
+	// Permissions are those of a new cluster, or "" for none.
+	Permissions string
+}
+
+// Create makes a store with a new member ID.
+func (d *Dir) Create(findCluster func(member uint64) (Origin, error)) error {
 	o := d.config
 	id, err := newIdentity()
 	if err != nil {
 		return err
 	}
-	cluster, err := findCluster(id.MemberID)
+	origin, err := findCluster(id.MemberID)
 	if err != nil {
 		return err
 	}
 	d.Created = true
-	if cluster != nil {
-		return createBlank(o, wal.Identity{ClusterID: [16]byte(cluster), MemberID: id.MemberID})
+	if origin.Cluster != nil {
+		return createBlank(o, wal.Identity{ClusterID: [16]byte(origin.Cluster), MemberID: id.MemberID})
 	}
 	snap, err := replica.InitialSnapshot(core.Config{
-		Limits:     o.Limits,
-		ClusterID:  id.ClusterID,
-		FirstToken: FirstToken(o.Date()),
+		Limits:      o.Limits,
+		Permissions: origin.Permissions,
+		ClusterID:   id.ClusterID,
+		FirstToken:  FirstToken(o.Date()),
 	}, id.MemberID)
 	if err != nil {
 		return err

@@ -22,8 +22,12 @@ func (h meshHost) Met(e admission.Encounter) error {
 	if self.GetProcess() != e.Sent.GetProcess() {
 		return errors.New("this server has changed its data directory")
 	}
-	if !e.Dialed && !admission.InCluster(self) && peer.GetPhase() == admission.Running {
+	switch {
+	case e.Dialed || admission.InCluster(self) || peer.GetProcess() == self.GetProcess():
+	case peer.GetPhase() == admission.Running:
 		h.newcomer.dialedBy(peer)
+	case peer.GetPhase() == admission.Bootstrapping:
+		h.newcomer.dialedByRival()
 	}
 	if f := admission.Judge(self, e); f != nil && (e.Dialed || h.Trusts(self)) {
 		h.setFence(self.GetProcess(), f)

@@ -49,7 +49,7 @@ func (s *Starter) admitDirectory(ctx context.Context, st *datadir.Dir, attach fu
 		err = storedFence(o)
 	}
 	if err == nil && !exists {
-		err = st.Create(func(member uint64) ([]byte, error) { return s.findCluster(ctx, member) })
+		err = st.Create(func(member uint64) (datadir.Origin, error) { return s.findCluster(ctx, member) })
 	}
 	if err != nil {
 		return err
@@ -150,8 +150,9 @@ type Config struct {
 	// Address is what the server advertises. Explicit says that an operator has set it.
 	Address  string
 	Explicit bool
-	// KnownToOthers says that other servers may have the address, so an empty directory waits for them.
-	KnownToOthers bool
+	// MayBeMember says that the server is set up to have other members, so that an empty directory may be
+	// a lost one. Without this and without Join, an empty directory becomes a cluster at once.
+	MayBeMember bool
 	// Listening says that the server accepts connections during Open.
 	Listening bool
 	// OnClusterWait is the server's option of this name. It may be nil.
@@ -212,9 +213,6 @@ func (s *Starter) Identity() transport.Identity { return s.presence.Identity() }
 
 // WaitsFor says what a server without a cluster is waiting for, or is empty.
 func (s *Starter) WaitsFor() string { return s.newcomer.reason() }
-
-// Handshaking is told that another server's handshake begins, and done that it is over.
-func (s *Starter) Handshaking() (done func()) { return s.newcomer.handshaking() }
 
 // recoverNode opens the store. The node does nothing until it is flushed.
 func (s *Starter) recoverNode(st *datadir.Dir) (*replica.Node, error) {

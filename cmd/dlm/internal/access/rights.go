@@ -27,8 +27,8 @@ func NewRights(g *cli.Globals) *cobra.Command {
 		Long: `Prints the cluster's permissions (its access control list) in the format that 'dlm rights set'
 reads.
 
-Without rules, every client that can connect may do everything. Otherwise, anything that no rule allows
-is denied.
+Without rules, every client that can connect may do everything, except that an access token may not
+operate. Otherwise, anything that no rule allows is denied. A new cluster under TLS starts with rules.
 
   @deploy = ci bob                     # a role and its members
   @deploy  acquire,append  deploy/*    # a trailing * matches a prefix

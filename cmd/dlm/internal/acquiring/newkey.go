@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/explain"
 )
@@ -11,11 +12,11 @@ import (
 // keyPatience exceeds the time for which a server puts off fetching an issuer's keys again.
 const keyPatience = 15 * time.Second
 
-// awaitKey calls open within --connect-timeout. It repeats that while the servers respond, but lack the
+// awaitKey calls open within openContext. It repeats that while the servers respond, but lack the
 // key of the client's JWT. ctx must end with --wait.
-func (f *Flags) awaitKey(ctx context.Context, g *cli.Globals, open func(context.Context) error) error {
+func (f *Flags) awaitKey(ctx context.Context, g *cli.Globals, c *client.Client, open func(context.Context) error) error {
 	for began := time.Now(); ; {
-		attempt, cancel := g.WithTimeout(ctx)
+		attempt, cancel := f.openContext(ctx, g, c)
 		err := open(attempt)
 		timedOut := attempt.Err() != nil && ctx.Err() == nil
 		cancel()

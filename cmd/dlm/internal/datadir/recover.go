@@ -80,8 +80,7 @@ DIR.former is renamed to DIR.former-N.`,
 		},
 	}
 	out.Add(cmd)
-	cmd.Flags().BoolVar(&o.Now, "now", false,
-		"grant locks immediately, which is unsafe unless all clients are stopped or their resources check fencing tokens")
+	cmd.Flags().BoolVar(&o.Now, "now", false, nowUsage)
 	cmd.Flags().Var(cmdline.Duration(&o.Wait), "wait",
 		"how long the recovered server waits after starting before it grants locks (default: max-ttl, initially one day)")
 	cmd.Flags().StringVar(&o.Into, "data", "", "create the new cluster in this `directory` and leave DIR unchanged")
@@ -90,13 +89,9 @@ DIR.former is renamed to DIR.former-N.`,
 }
 
 func (v RecoveredView) table(w io.Writer) {
-	quiet := "from the start on"
-	if v.quiet > 0 {
-		quiet = human.Span(v.quiet) + " after the start"
-	}
 	output.Pairs(w, "new cluster", v.NewClusterID, "in", human.Printable(v.Dir),
 		"former state in", human.Printable(v.Old),
-		"first token", v.FirstToken, "grants locks", quiet, "longest TTL known", human.Span(v.ttl),
+		"first token", v.FirstToken, "grants locks", whenGrants(v.quiet), "longest TTL known", human.Span(v.ttl),
 		"must not come back", human.Printable(strings.Join(v.Others, ", ")))
 	fmt.Fprintln(w,
 		"\nNext: start the server on this directory, then start the others with --join and empty directories.")

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,14 +25,18 @@ type RestoredView struct {
 	Checked      bool        `json:"checked" doc:"true with --check"`
 	NewClusterID string      `json:"new_cluster_id,omitempty" doc:"ID of the new cluster, in hexadecimal"`
 	FirstToken   uint64      `json:"first_token,omitempty" doc:"lowest token that the new cluster will grant"`
+	QuietSecs    float64     `json:"quiet_seconds,omitempty" doc:"how long after its start it will grant nothing"`
 	From         *BackupView `json:"from" doc:"summary of the backup"`
+
+	quiet time.Duration
 }
 
 func NewRestore() *cobra.Command {
 	var out output.Format
 	var data string
 	var floor uint64
-	var check bool
+	var check, now bool
+	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "restore BACKUP",
 		Short: "Create a data directory from a backup",
@@ -43,10 +48,12 @@ its parent if it does not exist.
 
 A restore brings back the stored files, their lock bindings, the pools, limits and permissions. Sessions,
 locks and all changes after the backup are lost. The cluster gets a new ID, which tells clients that
-their locks are gone. First stop the old servers permanently, then wait for the longest TTL in use:
-until then, a partitioned client may believe that it still holds a lock. Access tokens that were revoked
-after the backup are valid again, so revoke them again. Slots that were disabled after it are in service
-again, and all named slots are dirty.
+their locks are gone. Access tokens that were revoked after the backup are valid again, so revoke them
+again. Slots that were disabled after it are in service again, and all named slots are dirty.
+
+First stop the old servers permanently. Their clients may still work under a lock until its lease expires,
+so give --wait the longest TTL in use: the restored server grants no locks for that long after its start.
+Use --now instead if all clients are stopped, or if every protected resource checks fencing tokens.
 
 Tokens are never reused. They continue above the backup's last token and above the wall clock in
 milliseconds times 2048. If this machine's clock may be wrong, set --token-floor above every token that
@@ -54,8 +61,8 @@ was ever granted.
 
 --check only verifies the backup and prints a summary. The exit code is 74 if the backup is corrupt.`,
 		Example: `  dlm restore dlm.backup --check
-  dlm restore dlm.backup --data ./restored
-  gunzip < dlm.backup.gz | dlm restore - --data ./restored`,
+  dlm restore dlm.backup --data ./restored --wait 1m
+  gunzip < dlm.backup.gz | dlm restore - --data ./restored --now`,
 		Args: cmdline.OneName("restore", "backup"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if check == (data != "") {
@@ -64,11 +71,14 @@ was ever granted.
 			if check && floor != 0 {
 				return exit.Usagef("restore: --token-floor cannot be combined with --check")
 			}
+			if err := checkRestoreWait(check, now, wait); err != nil {
+				return err
+			}
 			if floor > offline.MaxTokenFloor {
 				return exit.Usagef("restore: --token-floor must be at most %d, so that tokens are exact in a float64",
 					uint64(offline.MaxTokenFloor))
 			}
-			v, err := restore(args[0], data, floor)
+			v, err := restore(args[0], data, floor, wait)
 			if err != nil {
 				return restoreError(err)
 			}
@@ -80,9 +90,36 @@ was ever granted.
 	}
 	out.Add(cmd)
 	cmd.Flags().StringVar(&data, "data", "", "`directory` to create, which must be empty or not exist")
+	cmd.Flags().Var(cmdline.PositiveDuration(&wait), "wait", "grant no locks for this long after the start; give the longest TTL in use")
+	cmd.Flags().BoolVar(&now, "now", false, nowUsage)
 	cmd.Flags().Uint64Var(&floor, "token-floor", 0, "grant no `token` below this one")
 	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup and print a summary")
 	return cmd
+}
+
+const nowUsage = "grant locks immediately, which is unsafe unless all clients are stopped or their resources check fencing tokens"
+
+// checkRestoreWait demands a choice. A backup cannot know the TTLs of later sessions, and their limit is a day.
+func checkRestoreWait(check, now bool, wait time.Duration) error {
+	switch {
+	case check && (now || wait > 0):
+		return exit.Usagef("restore: --wait and --now cannot be combined with --check")
+	case now && wait > 0:
+		return exit.Usagef("restore: --wait cannot be combined with --now")
+	case !check && !now && wait == 0:
+		return exit.Usagef("restore: specify --wait or --now. The backup has no locks, and a job may still work under one until its lease expires.\n" +
+			"  --wait DURATION  grants no locks for that long after the server starts; give the longest TTL in use, such as 1m\n" +
+			"  --now            grants at once; safe only if all clients are stopped, or every resource checks fencing tokens")
+	}
+	return nil
+}
+
+// whenGrants says when a new cluster begins to grant locks.
+func whenGrants(quiet time.Duration) string {
+	if quiet == 0 {
+		return "from the start on"
+	}
+	return human.Span(quiet) + " after the start"
 }
 
 const revivedTokens = "warning: any access token that was revoked after the backup is valid again; " +
@@ -96,15 +133,16 @@ func (v RestoredView) table(w io.Writer) {
 		return
 	}
 	output.Line(w)
-	output.Pairs(w, "restored to", human.Printable(v.Dir), "new cluster", v.NewClusterID, "first token", v.FirstToken)
+	output.Pairs(w, "restored to", human.Printable(v.Dir), "new cluster", v.NewClusterID, "first token", v.FirstToken,
+		"grants locks", whenGrants(v.quiet))
 	output.Line(w)
 	output.Line(w, revivedTokens)
 }
 
 // restore creates dir from a backup, or only verifies the backup if dir is "". It reads a file twice,
 // to find corruption before it creates anything. A stream can be read only once.
-func restore(name, dir string, floor uint64) (v RestoredView, err error) {
-	v = RestoredView{Dir: dir, Checked: dir == "", From: &BackupView{Backup: name}}
+func restore(name, dir string, floor uint64, wait time.Duration) (v RestoredView, err error) {
+	v = RestoredView{Dir: dir, Checked: dir == "", From: &BackupView{Backup: name}, QuietSecs: output.Secs(wait), quiet: wait}
 	in := os.Stdin
 	if name != "-" {
 		if in, err = os.Open(name); err != nil {
@@ -134,7 +172,7 @@ func restore(name, dir string, floor uint64) (v RestoredView, err error) {
 		}
 		count.n = 0
 	}
-	r, err := offline.Restore(dir, bufio.NewReaderSize(count, 1<<20), floor)
+	r, err := offline.Restore(dir, bufio.NewReaderSize(count, 1<<20), floor, wait)
 	if err != nil {
 		return v, err
 	}

@@ -78,7 +78,7 @@ func unreachableReport(g *cli.Globals, err error) string {
 			g.Server, detail)
 	}
 	if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.Reason == dlmv1.Reason_REASON_OVERLOADED {
-		return fmt.Sprintf("dlm: %s answers, and refuses for now: %s\n--connect-timeout says how long to try.",
+		return fmt.Sprintf("dlm: %s answers, and refuses for now: %s\n--connect-timeout says how long to try, and so does the --wait of a lock.",
 			g.Server, rejectionText(refused))
 	}
 	servers := serverErrorsOf(err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ import (
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/memberview"
 	"dlm/cmd/dlm/internal/output"
+	"dlm/cmd/internal/human"
 	"dlm/internal/memberid"
 )
 
@@ -32,6 +34,8 @@ type StatusView struct {
 	Files         uint64 `json:"files" doc:"the number of files"`
 	LastToken     uint64 `json:"last_token" doc:"the highest fencing token granted so far"`
 	Caller        string `json:"caller" doc:"the name under which you are authenticated; empty if you are not"`
+
+	QuietSecs float64 `json:"quiet_seconds,omitempty" doc:"how much longer a restored or recovered cluster grants no locks"`
 
 	Members           []memberview.Member `json:"members" doc:"all members, including the leader"`
 	ToleratedFailures int                 `json:"tolerated_failures" doc:"how many more ready voters may stop without losing quorum"`
@@ -52,7 +56,8 @@ func NewStatus(g *cli.Globals) *cobra.Command {
 dlm prints the leader's member ID, its Raft term and log index, and the number of sessions, locks,
 waiters and files, the name under which you are authenticated, and where dlm's settings came from.
 For a cluster it also lists the members and says which of them may be stopped. If something needs
-attention, the last line says what to do next.
+attention, the last line says what to do next. After a restore or a recovery, it shows how much longer
+the cluster grants no locks.
 
 If the leader's pending log entries have made no progress for 5 s, the cluster cannot commit. dlm
 then prints the same output, names the lagging voters on standard error, and exits with 1.`,
@@ -72,6 +77,8 @@ then prints the same output, names the lagging voters on standard error, and exi
 					SnapshotIndex: s.GetSnapshotIndex(), Sessions: s.GetSessions(), Locks: s.GetLocks(),
 					Waiters: s.GetWaiters(), Files: s.GetFiles(), LastToken: s.GetLastToken(), Caller: s.GetCaller(),
 				}
+				quiet := time.Duration(s.GetQuietNanos())
+				v.QuietSecs = output.Secs(quiet)
 				v.Members, err = memberview.List(ctx, c)
 				if err != nil {
 					return err
@@ -86,6 +93,9 @@ then prints the same output, names the lagging voters on standard error, and exi
 						"member", v.MemberID, "term", v.Term, "index", v.Index, "snapshot", v.SnapshotIndex,
 						"sessions", v.Sessions,
 						"locks", v.Locks, "waiters", v.Waiters, "files", v.Files, "last token", v.LastToken)
+					if quiet > 0 {
+						output.Line(w, "grants locks", "in "+human.Span(quiet)+", when the old cluster's leases have expired")
+					}
 					if v.Caller != "" {
 						output.Line(w, "caller", v.Caller)
 					}

@@ -20,9 +20,13 @@ func newMembersBootstrap(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "bootstrap",
 		Aliases: []string{"found"},
-		Short:   "Bootstrap a cluster from servers that all have --join",
-		Long: `Creates a cluster from servers that were all started with --join and an empty data directory. Such
-servers never bootstrap a cluster by themselves, so run this command once.
+		Short:   "Create a new cluster from servers with empty data directories",
+		Long: `Creates a cluster from one or more servers with empty data directories. A server with --join, TLS,
+--advertise or a peer secret never does that by itself, because it may be a member that has lost its
+disk. So run this command once, and not at every start.
+
+Under TLS, the name in your certificate becomes the cluster's only operator. Other certificates and access
+tokens may lock, append, revoke and manage pools. 'dlm rights' shows these permissions.
 
 If the servers already have a cluster, the command changes nothing and succeeds. Otherwise every
 server in --join must answer, including every address that a DNS name resolves to. If --join is a DNS
@@ -55,6 +59,16 @@ func bootstrapCluster(ctx context.Context, g *cli.Globals, c *client.Client, exp
 		return nil
 	case err == nil:
 		fmt.Printf("bootstrapped cluster %x\n", id)
+		sayOperator(ctx, c)
 	}
 	return err
+}
+
+// sayOperator tells a caller that the new cluster's permissions name it.
+func sayOperator(ctx context.Context, c *client.Client) {
+	ctx, cancel := cli.WithDetailTimeout(ctx)
+	defer cancel()
+	if rights, err := c.Rights(ctx); err == nil && rights.GetVersion() > 0 {
+		fmt.Println("only your certificate's name may operate it; 'dlm rights' shows the permissions")
+	}
 }

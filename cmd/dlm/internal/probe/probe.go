@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"dlm/client"
@@ -87,7 +88,7 @@ func ServerStatuses(g *cli.Globals, told map[string]string) string {
 		asking.Go(func() {
 			states[i] = told[address]
 			if states[i] == "" {
-				states[i] = ownStatus(address)
+				states[i] = ownStatus(context.Background(), address)
 			}
 			lines[i] = fmt.Sprintf("\n  %s: %s", address, strings.ReplaceAll(human.Inert(states[i]), "\n", `\n`))
 		})
@@ -110,12 +111,30 @@ func ServerStatuses(g *cli.Globals, told map[string]string) string {
 		"\nIf the cluster has other members, add their addresses to --server, HOST:PORT,..."
 }
 
+// MemberAnswers reports whether a lock server runs at one of the addresses, whether or not it is ready.
+func MemberAnswers(ctx context.Context, g *cli.Globals) bool {
+	var answered atomic.Bool
+	var asking sync.WaitGroup
+	for _, address := range g.Addresses() {
+		asking.Go(func() {
+			if responds(ownStatus(ctx, address)) {
+				answered.Store(true)
+			}
+		})
+	}
+	asking.Wait()
+	return answered.Load()
+}
+
+func responds(state string) bool {
+	return !slices.Contains([]string{stateUnchecked, stateUnreachable, stateUnresponsive}, state)
+}
+
 // mayReachLeader reports whether some server responds, and has not refused this client. A follower that
 // is not ready still forwards.
 func mayReachLeader(addresses, states []string, told map[string]string) bool {
 	for i, address := range addresses {
-		responds := !slices.Contains([]string{stateUnchecked, stateUnreachable, stateUnresponsive}, states[i])
-		if responds && told[address] == "" {
+		if responds(states[i]) && told[address] == "" {
 			return true
 		}
 	}
@@ -148,11 +167,11 @@ const (
 )
 
 // ownStatus asks a server why it does not serve.
-func ownStatus(address string) string {
+func ownStatus(ctx context.Context, address string) string {
 	if cli.HasGRPCScheme(address) {
 		return stateUnchecked
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
+	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	conn, err := reach.System().Dial(ctx, address, 0)
 	if err != nil {
