@@ -56,6 +56,9 @@ func Group(bin string, secure *rig.MutualTLS) Peer {
 func dialGroup(ctx context.Context, addresses []string, use Use, options []client.Option) (Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+	if err := rig.Bootstrap(ctx, addresses[0], options...); err != nil {
+		return nil, err
+	}
 	c, err := client.Dial(addresses[0], options...)
 	if err != nil {
 		return nil, err

@@ -57,7 +57,7 @@ func (g *group) disk(member int) string { return filepath.Join(g.dir, fmt.Sprint
 
 func (g *group) addresses() string { return strings.Join(g.Addresses, ",") }
 
-// command starts a member. The first one bootstraps the cluster.
+// command starts a member. The others join the first one.
 func (g *group) command(member int) *exec.Cmd {
 	args := []string{
 		"--data", filepath.Join(g.disk(member), "data"), "--log-format", "json", "--advertise", g.Addresses[member], "--peer-secret", g.secret(),

@@ -104,6 +104,9 @@ func run(ctx context.Context, c config) (err error) {
 	if err := g.StartAll(); err != nil {
 		return err
 	}
+	if err := g.Bootstrap(ctx); err != nil {
+		return err
+	}
 	if _, err := g.healthy(ctx); err != nil {
 		return err
 	}

@@ -61,6 +61,9 @@ func rollingUpgrade(t *testing.T, from, to program) {
 		return out
 	}
 	const healthy = "dlm members --wait 2m --voters 3"
+	if err := cluster.Bootstrap(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	must(old, healthy)
 	if from.compatibleWith != "" {
 		must(old, "dlm members | grep -e '--compatible-with is set'")

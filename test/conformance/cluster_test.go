@@ -46,7 +46,10 @@ func (spec clusterSpec) start(ctx context.Context, dir string) (*cluster, error)
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
 	defer cancel()
 	for member := 0; member < spec.size && err == nil; member++ {
-		if err = c.Start(member); err == nil {
+		if err = c.Start(member); err == nil && member == 0 {
+			err = c.Bootstrap(ctx, spec.options...)
+		}
+		if err == nil {
 			_, err = c.Server(member).Ready(ctx)
 		}
 	}

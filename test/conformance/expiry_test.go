@@ -60,7 +60,7 @@ func (e *expiredHolder) startCluster() (caFile string) {
 	})
 	ctx, cancel := e.bounded(harness)
 	defer cancel()
-	e.must(harness, e.cluster.admin.SetRights(ctx, 0, "admin operate\n@oidc:ci:job acquire,append *\n"))
+	e.must(harness, e.cluster.admin.SetRights(ctx, 1, "admin operate\n@oidc:ci:job acquire,append *\n"))
 	status, err := e.cluster.admin.Status(ctx)
 	e.must(harness, err)
 	trusted, err := certs.Open(certs.Files{CA: ca.Cert}, nil)

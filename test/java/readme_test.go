@@ -125,6 +125,7 @@ func startSite(t *testing.T) *site {
 	}}
 	t.Cleanup(cluster.Close)
 	check(t, cluster.StartAll())
+	check(t, cluster.Bootstrap(t.Context(), tls.ClientOptions()...))
 	servers := strings.Join(addresses, ",")
 	admin, err := client.Dial(servers, tls.ClientOptions()...)
 	check(t, err)

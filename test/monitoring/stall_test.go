@@ -134,6 +134,7 @@ func watchServers(t *testing.T, servers int, rules string) *watchedCluster {
 	}
 	t.Cleanup(w.Close)
 	w.must(w.StartAll())
+	w.must(w.Bootstrap(ctx))
 	_, err = w.WaitHealthy(ctx)
 	w.must(err)
 	w.startPrometheus(dir, rules, admin[:servers])

@@ -25,7 +25,7 @@ func TestFirefox(t *testing.T) {
 	ctx, tls := t.Context(), rig.MutualTLSIn(t.TempDir())
 	check(t, tls.Issue())
 	c := startWithTLS(t, tls)
-	check(t, c.client.SetRights(ctx, 0, "client operate\nclient acquire *\nteam read,revoke deploy/*\n"))
+	check(t, c.client.SetRights(ctx, 1, "client operate\nclient acquire *\nteam read,revoke deploy/*\n"))
 	token, err := c.client.NewToken(ctx, "team")
 	check(t, err)
 	session, err := c.client.OpenSession(ctx, client.WithLabel("pipeline"), client.WithTTL(10*time.Minute))
@@ -90,6 +90,7 @@ func startWithTLS(t *testing.T, tls *rig.MutualTLS) *cluster {
 	c := &cluster{t: t, Cluster: &rig.Cluster{Addresses: addresses, Command: command}}
 	t.Cleanup(c.Close)
 	check(t, c.StartAll())
+	check(t, c.Bootstrap(t.Context(), tls.ClientOptions()...))
 	c.client = c.dial(tls.ClientOptions()...)
 	return c
 }

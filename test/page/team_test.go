@@ -84,12 +84,13 @@ func TestJWT(t *testing.T) {
 	c := &cluster{t: t, Cluster: &rig.Cluster{Addresses: addresses, Command: command}}
 	t.Cleanup(c.Close)
 	check(t, c.StartAll())
+	check(t, c.Bootstrap(t.Context(), tls.ClientOptions()...))
 	operator := c.dial(tls.ClientOptions()...)
 	for _, lock := range []string{"deploy/web", "secret"} {
 		_, err := operator.Lock(t.Context(), lock)
 		check(t, err)
 	}
-	check(t, operator.SetRights(t.Context(), 0, "client operate\n@oidc:k8s:system:serviceaccount:ci:* read deploy/*\n"))
+	check(t, operator.SetRights(t.Context(), 1, "client operate\n@oidc:k8s:system:serviceaccount:ci:* read deploy/*\n"))
 
 	const subject = "system:serviceaccount:ci:deployer"
 	now := time.Now()

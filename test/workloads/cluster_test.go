@@ -123,8 +123,7 @@ func startCluster(t *testing.T, flags ...string) *cluster {
 		c.Close()
 	})
 	check(t, c.StartAll())
-	_, err = c.Server(0).Ready(t.Context())
-	check(t, err)
+	c.operate(t, "dlm members bootstrap --connect-timeout 2m --server "+addresses[0])
 	replaceFile(t, dir+"/rights.txt", manualBlock(t, "Grant permissions"))
 	c.operate(t, "dlm members --wait 2m --voters 3; dlm rights set rights.txt --yes")
 	return c

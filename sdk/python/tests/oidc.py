@@ -108,16 +108,20 @@ class Site(contextlib.ExitStack):
         flags = ["--data", self.directory / data, "--tls-client-ca", certs / "ca.crt"]
         flags += ["--tls-cert", certs / "server.crt", "--tls-key", certs / "server.key"]
         flags += ["--oidc-issuer", "ci=" + self.issuer.url, "--oidc-ca", f"ci={certs}/ca.crt"]
-        self.server = self._servers.enter_context(Server(*flags, "--oidc-audience", "dlm"))
+        server = Server(*flags, "--oidc-audience", "dlm", operator=self._admin())
+        self.server = self._servers.enter_context(server)
 
     def restart(self, data: str = "data") -> None:
         self.server.process.kill()  # its address stays reserved
         self.server.process.wait()
         self.start(data)
 
+    def _admin(self) -> list[Any]:
+        certs = self._certs
+        return ["--ca", certs / "ca.crt", "--cert", certs / "admin.crt", "--key", certs / "admin.key"]
+
     def dlm(self, *args: Any) -> str:
-        admin = "--cert", self._certs / "admin.crt", "--key", self._certs / "admin.key"
-        return self.server.dlm(*args, "--ca", self._certs / "ca.crt", *admin)
+        return self.server.dlm(*args, *self._admin())
 
     def write(self, token: str) -> str:
         (self.directory / "new").write_text(token + "\n")

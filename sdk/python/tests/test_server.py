@@ -281,7 +281,9 @@ class TLS(unittest.TestCase):
             def alice(directory):
                 return {"cert": f"{directory}/certs/alice.crt", "key": f"{directory}/certs/alice.key"}
 
-            with Server(*flags, "--tls-key", f"{ours}/certs/server.key", "--tls-client-ca", ca) as secure:
+            flags += ["--tls-key", f"{ours}/certs/server.key", "--tls-client-ca", ca]
+            operator = ["--ca", ca, "--cert", alice(ours)["cert"], "--key", alice(ours)["key"]]
+            with Server(*flags, operator=operator) as secure:
                 with dlm.Client(secure.address, ca=ca, **alice(ours)) as client:
                     self.assertTrue(client.lock("tls").acquire())
                 for address, settings, kind, message in [

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { Client, TlsError } from "dlm-client";
-import { command, realServer, temporary } from "./harness.mjs";
+import { command, realServer, startServer, temporary } from "./harness.mjs";
 
 const CASES = JSON.parse(readFileSync(new URL("../../testdata/credentials.json", import.meta.url)));
 const ADMIN = "--ca certs/ca.crt --cert certs/admin.crt --key certs/admin.key".split(" ");
@@ -13,7 +13,7 @@ const TLS = "--tls-cert certs/server.crt --tls-key certs/server.key --tls-client
 process.chdir(temporary());
 for (const args of ["ca", "issue server --host 127.0.0.1", "issue admin", "issue own"]) command(["certs", ...args.split(" ")]);
 writeFileSync("own.pem", readFileSync("certs/own.crt") + readFileSync("certs/own.key"));
-const [server, plain] = await Promise.all([realServer(...TLS), realServer()]);
+const [server, plain] = await Promise.all([startServer(TLS, ADMIN), realServer()]);
 server.dlm("rights", "token", "cron", "--file", "token", ...ADMIN);
 
 function clientWith(env, options) {

@@ -7,12 +7,13 @@ import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import * as http from "node:http";
 import * as https from "node:https";
 import { text } from "node:stream/consumers";
-import { command, eventually, realServer, temporary } from "./harness.mjs";
+import { command, eventually, startServer, temporary } from "./harness.mjs";
 
 const home = temporary();
 const certs = `${home}/certs`;
 for (const args of ["ca", "issue server --host 127.0.0.1", "issue admin"]) command(["certs", ...args.split(" ")], home);
 const [ca, cert, key] = ["ca.crt", "server.crt", "server.key"].map((name) => readFileSync(`${certs}/${name}`));
+const ADMIN = ["--ca", `${certs}/ca.crt`, "--cert", `${certs}/admin.crt`, "--key", `${certs}/admin.key`];
 writeFileSync(`${home}/rights`, "admin operate\n@oidc:ci:* acquire,append job/*\n@oidc:ci:other acquire other/*\n");
 
 async function listen(server) {
@@ -72,11 +73,11 @@ export class Site {
     await old?.stop();
     const tls = ["--tls-cert", `${certs}/server.crt`, "--tls-key", `${certs}/server.key`, "--tls-client-ca", `${certs}/ca.crt`];
     const oidc = ["--oidc-issuer", `ci=${this.issuer.url}`, "--oidc-ca", `ci=${certs}/ca.crt`, "--oidc-audience", "dlm"];
-    this.server = await realServer("--data", `${this.directory}/${data}`, ...tls, ...oidc);
+    this.server = await startServer(["--data", `${this.directory}/${data}`, ...tls, ...oidc], ADMIN);
   }
 
   dlm(...args) {
-    return this.server.dlm(...args, "--ca", `${certs}/ca.crt`, "--cert", `${certs}/admin.crt`, "--key", `${certs}/admin.key`);
+    return this.server.dlm(...args, ...ADMIN);
   }
 
   /** Replaces the token in the file, and returns the new one. */

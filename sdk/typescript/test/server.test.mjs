@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { after, test } from "node:test";
 import { Client, NotAcquiredError } from "dlm-client";
 import { Fake } from "dlm-client/testing";
-import { command, eventually, README, realServer, temporary } from "./harness.mjs";
+import { command, eventually, README, realServer, startServer, temporary } from "./harness.mjs";
 
 const server = await realServer();
 const client = new Client({ servers: server.address });
@@ -253,7 +253,7 @@ test("TLS errors name the cause", async () => {
   const ca = `${ours}/certs/ca.crt`;
   const alice = (directory) => ({ cert: `${directory}/certs/alice.crt`, key: `${directory}/certs/alice.key` });
   const flags = ["--tls-cert", `${ours}/certs/server.crt`, "--tls-key", `${ours}/certs/server.key`, "--tls-client-ca", ca];
-  const { address: servers } = await realServer(...flags);
+  const { address: servers } = await startServer(flags, ["--ca", ca, "--cert", alice(ours).cert, "--key", alice(ours).key]);
   await new Client({ servers, ca, ...alice(ours) }).request("tls", () => {});
   for (const [options, expected] of [
     [{ servers, ca: `${other}/certs/ca.crt` }, /TlsError.*server's certificate/],

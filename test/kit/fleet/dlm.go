@@ -33,6 +33,7 @@ func DLM(s Settings, dir string) (*Cluster, error) {
 	}
 	return &Cluster{
 		Cluster: members,
+		Form:    func(ctx context.Context) error { return members.Bootstrap(ctx, options...) },
 		Dial: func() (Client, error) {
 			c, err := dial()
 			return dlmClient{c}, err

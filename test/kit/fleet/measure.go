@@ -49,6 +49,11 @@ func (m *measurement) longerThanTTL() time.Duration { return m.TTL * 3 / 2 }
 
 // prepare waits for the empty cluster.
 func (m *measurement) prepare(ctx context.Context) (err error) {
+	if m.cluster.Form != nil {
+		if err := m.cluster.Form(ctx); err != nil {
+			return err
+		}
+	}
 	if _, err := m.findLeader(ctx); err != nil {
 		return err
 	}

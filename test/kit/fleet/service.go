@@ -14,6 +14,8 @@ type Service func(s Settings, dir string) (*Cluster, error)
 // Cluster is three server processes, and a way to reach them.
 type Cluster struct {
 	*rig.Cluster
+	// Form creates the cluster after the first start. It may be nil.
+	Form func(ctx context.Context) error
 	// Leader waits until all members are healthy voters, and returns the leader's number.
 	Leader func(ctx context.Context) (int, error)
 	// Dial returns a client that is given all three Addresses. A generator overwrites those first.

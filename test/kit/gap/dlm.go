@@ -38,7 +38,7 @@ func DLM(program string, on Hosts, oneAddress bool, options ...client.LockOption
 		listen, reach := on.Addresses(address)
 		s.listen, s.addresses = append(s.listen, listen), append(s.addresses, reach)
 	}
-	return Subject{Name: "dlm", Command: s.command, Leader: s.leader, Client: s.client, Phases: s.phases}, err
+	return Subject{Name: "dlm", Command: s.command, Bootstrap: s.bootstrap, Leader: s.leader, Client: s.client, Phases: s.phases}, err
 }
 
 func (s *servers) command(member int, dir string) *exec.Cmd {
@@ -49,6 +49,8 @@ func (s *servers) command(member int, dir string) *exec.Cmd {
 	cmd.Err = errors.Join(cmd.Err, os.WriteFile(secret, []byte("the secret of a benchmark cluster"), 0o600))
 	return cmd
 }
+
+func (s *servers) bootstrap(ctx context.Context) error { return rig.Bootstrap(ctx, s.addresses[0]) }
 
 func (s *servers) leader(ctx context.Context) (int, error) {
 	watcher, err := client.Dial(s.addresses[0], client.WithServers(s.addresses[1:]...))

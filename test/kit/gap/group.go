@@ -18,6 +18,8 @@ type Subject struct {
 	Name string
 	// Command starts a member, or starts it again; it has its files in dir.
 	Command func(member int, dir string) *exec.Cmd
+	// Bootstrap forms the cluster after the first start; it may be nil.
+	Bootstrap func(ctx context.Context) error
 	// Leader is the member that leads, once all of them work and have what there is.
 	Leader func(ctx context.Context) (int, error)
 	// Client creates a client that lives until ctx ends. Calls may be concurrent.
@@ -43,7 +45,7 @@ type group struct {
 	logs []*os.File // by member
 }
 
-func (g *group) startAll() error {
+func (g *group) startAll(ctx context.Context) error {
 	g.Command = func(member int) *exec.Cmd {
 		cmd := g.of.Command(member, rig.MemberDir(g.dir, member))
 		cmd.Stdout, cmd.Stderr = g.logs[member], g.logs[member]
@@ -62,7 +64,10 @@ func (g *group) startAll() error {
 			return err
 		}
 	}
-	return nil
+	if g.of.Bootstrap == nil {
+		return nil
+	}
+	return g.of.Bootstrap(ctx)
 }
 
 // LogFile returns the path of a member's log.

@@ -10,7 +10,7 @@ import (
 func PairTimes(ctx context.Context, of Subject, dir string, n int) ([]time.Duration, error) {
 	g := &group{of: of, dir: dir}
 	defer g.end()
-	if err := g.startAll(); err != nil {
+	if err := g.startAll(ctx); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience*time.Duration(1+n))

@@ -67,7 +67,7 @@ func Measure(ctx context.Context, of Subject, o Options) error {
 func measure(ctx context.Context, of Subject, ways []way, o Options, done func(way int, all []result)) error {
 	g := &group{of: of, dir: o.Dir}
 	defer g.end()
-	if err := g.startAll(); err != nil {
+	if err := g.startAll(ctx); err != nil {
 		return err
 	}
 	if _, err := g.leader(ctx); err != nil {

@@ -18,7 +18,7 @@ import (
 // Cluster starts, stops and watches the server processes of one cluster. Members are numbered
 // from 0. It is not safe for concurrent use.
 type Cluster struct {
-	// Addresses has the advertised address of each member. Only WaitHealthy needs it.
+	// Addresses has the advertised address of each member. Only Bootstrap and WaitHealthy need it.
 	Addresses []string
 	// Command returns the command that starts or restarts a member.
 	Command func(member int) *exec.Cmd
@@ -41,7 +41,7 @@ func NewCluster(program, dir string, size int) (*Cluster, error) {
 // MemberDir returns a member's directory below dir.
 func MemberDir(dir string, member int) string { return filepath.Join(dir, strconv.Itoa(member+1)) }
 
-// MemberArgs returns a member's flags. Member 0 bootstraps the cluster, and the others join it.
+// MemberArgs returns a member's flags. The others join member 0, which may need [Bootstrap].
 func MemberArgs(data string, addresses []string, member int) []string {
 	args := []string{"--data", data, "--listen", addresses[member], "--log-format", "json"}
 	if member > 0 {

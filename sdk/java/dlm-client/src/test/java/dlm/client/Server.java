@@ -24,12 +24,17 @@ public final class Server implements AutoCloseable {
   private Process process;
 
   public Server(Path directory, String flags) throws Exception {
+    this(directory, flags, "");
+  }
+
+  /** A server with TLS needs an operator: the flags of dlm with which it is bootstrapped. */
+  public Server(Path directory, String flags, String operator) throws Exception {
     this.directory = directory;
     port = reservePort();
     address = "127.0.0.1:" + port;
     command =
         command(directory, "server --data data-" + port + " --listen " + address + " " + flags);
-    start();
+    start(operator);
   }
 
   /** Linux gives the port of a bound socket to no other program, but lets a server ask for it. */
@@ -42,8 +47,15 @@ public final class Server implements AutoCloseable {
   }
 
   public void start() throws Exception {
+    start("");
+  }
+
+  private void start(String operator) throws Exception {
     Path log = directory.resolve(port + ".log");
     process = command.redirectOutput(log.toFile()).start();
+    if (!operator.isEmpty()) {
+      dlm("members bootstrap --connect-timeout 1m" + operator);
+    }
     until(
         () -> {
           String text = Files.readString(log);

@@ -37,7 +37,8 @@ class SecuredServerTest {
     server =
         new Server(
             directory,
-            "--tls-cert certs/server.crt --tls-key certs/server.key --tls-client-ca certs/ca.crt");
+            "--tls-cert certs/server.crt --tls-key certs/server.key --tls-client-ca certs/ca.crt",
+            ADMIN);
     server.dlm("rights token cron --file cron" + ADMIN);
     server.dlm("rights token web --file web" + ADMIN);
     Files.writeString(file("rights"), "admin operate\n* acquire shop/*\n");

@@ -63,7 +63,8 @@ class ConnectionTest {
     server =
         new Server(
             directory,
-            "--tls-cert certs/server.crt --tls-key certs/server.key --tls-client-ca certs/ca.crt");
+            "--tls-cert certs/server.crt --tls-key certs/server.key --tls-client-ca certs/ca.crt",
+            ADMIN);
     server.dlm("rights token cron --file token" + ADMIN);
     server.dlm("rights token shop --file shop-token" + ADMIN);
     // A quota gives sessions owners.
