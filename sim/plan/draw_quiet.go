@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -64,6 +65,31 @@ func deleteOnFullDisk(r spec.Chooser, p *Plan) {
 			})
 		}
 	}
+}
+
+// deleteAtRest extends a quiet plan: a client writes files and deletes them, and then nothing happens
+// for more than a minute. A server may restart around the deletions, and so miss their snapshots.
+func deleteAtRest(r spec.Chooser, p *Plan) {
+	c := &p.Config
+	a := spec.Actor{Client: 1, Start: c.Faulty + 5*time.Second, TTL: 3 * time.Second}
+	end := a.Start
+	r.Times(1, 3, func(r spec.Chooser) {
+		write := spec.Op{Kind: spec.OpLock, Lock: "lock-9", File: "file-999", Wait: -1, Steps: 1, Bytes: 1 + r.IntN(5_000)}
+		remove := spec.Op{
+			Kind: spec.OpLock, Lock: write.Lock, File: write.File, Wait: -1, Steps: 1, Delete: true,
+			Think: r.Between(0, 12*time.Second),
+		}
+		a.Ops, end = append(a.Ops, write, remove), end+remove.Think
+	})
+	p.Actors = append(p.Actors, a)
+	corrupts := slices.ContainsFunc(p.Faults, func(f spec.Fault) bool { return f.Kind == fault.Rot })
+	if !corrupts && r.Chance(500_000) {
+		p.Faults = append(p.Faults, spec.Fault{
+			At: r.Between(a.Start, end+time.Second), Kind: fault.ServerCrash, Member: r.IntN(c.Members()), Client: -1,
+			Down: r.Between(0, 2*time.Second), Power: r.Chance(500_000),
+		})
+	}
+	c.Faulty = end + 70*time.Second
 }
 
 // idleLease crashes a holder that has a long lease, so that nothing is logged, and then changes the

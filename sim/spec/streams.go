@@ -41,4 +41,5 @@ const (
 	StreamNamedSlots
 	StreamLabUpgrade
 	StreamSafeguards
+	StreamDeletions
 )

@@ -9,6 +9,17 @@ import "time"
 // downloadLife is how long a download is assumed to go on after the leader has named its source.
 const downloadLife = 2 * time.Second
 
+// A checkpoint for deleted files makes a download start over. So while a member is catching up, the
+// time between such checkpoints doubles, until the download fits between two of them.
+const (
+	// DeletionPause is the least time between a snapshot and one that only removes deleted files.
+	DeletionPause = 10 * time.Second
+	// maxDoublings allows for more than an hour, when the periodic comparison interrupts anyway.
+	maxDoublings = 9
+	// restartTime is how long a member may need after its download, to restart and fetch the log.
+	restartTime = 30 * time.Second
+)
+
 // Schedule is what a member remembers about checkpoints.
 type Schedule struct {
 	compareEvery time.Duration // the longest time between checkpoints while the log grows
@@ -21,6 +32,7 @@ type Schedule struct {
 	downloadUntil time.Duration // until when a member may be downloading a snapshot
 	behindUntil   time.Duration // the same, including members whose disks are full
 	deletedFiles  uint64        // Core.DeletedFiles at the last checkpoint in this run
+	interruptions uint          // checkpoints after deletions since a member has been catching up
 }
 
 // New returns the schedule of a node that starts now.
@@ -35,7 +47,7 @@ type Log struct {
 	Long       bool // a snapshot is due by its size
 	Overlong   bool // so long that a snapshot no longer waits for downloads
 	Early      bool // a cheap snapshot would shorten it enough
-	FreesFiles bool // a snapshot would remove deleted files from a member that is short of space
+	FreesFiles bool // a snapshot is due in order to remove deleted files
 	Busy       bool // a snapshot is in progress, and the members have not failed to agree on it
 	NoSpace    bool // the leader's disk is too full for a snapshot
 }
@@ -60,8 +72,22 @@ func (s *Schedule) Proposed(term uint64) { s.proposedIn = term }
 
 // Applied records a checkpoint, and Core.DeletedFiles at it.
 func (s *Schedule) Applied(now time.Duration, deletedFiles uint64) {
+	if !s.catchingUp(now) {
+		s.interruptions = 0
+	} else if deletedFiles != s.deletedFiles {
+		s.interruptions = min(s.interruptions+1, maxDoublings)
+	}
 	s.proposedIn, s.wanted = 0, false
 	s.appliedAt, s.deletedFiles = now, deletedFiles
+}
+
+// SparesDownload reports whether deleted files must wait, so that a member can finish catching up.
+func (s *Schedule) SparesDownload(now time.Duration) bool {
+	return s.catchingUp(now) && now < s.appliedAt+DeletionPause<<s.interruptions
+}
+
+func (s *Schedule) catchingUp(now time.Duration) bool {
+	return s.behindUntil != 0 && now < s.behindUntil+restartTime
 }
 
 // Last returns the arguments of the last call of Applied. Before the first, at is the node's start.

@@ -12,6 +12,8 @@ import (
 const (
 	// freedWithin is how long a deleted file may stay on a disk that is short of space.
 	freedWithin = 4 * time.Second
+	// freedAtRestWithin is the same for a disk that has space.
+	freedAtRestWithin = time.Minute
 	// spaceNoticedWithin is how long a node may take to measure its disk again, behind slow tasks.
 	spaceNoticedWithin = 10 * time.Second
 )
@@ -126,24 +128,32 @@ func (c *fullDiskChecker) othersHadSpaceFor(leader observe.Server) time.Duration
 	return least
 }
 
-// watchDeletedFiles requires in quiet plans that deleting a file frees its space when needed (G10).
+// watchDeletedFiles requires in quiet plans that deleting a file frees its space (G10).
 func watchDeletedFiles(s *Suite) {
 	if !s.Config.Quiet {
 		return
 	}
-	keptFor := make([]time.Duration, len(s.Servers))
+	type kept struct{ total, whileShort time.Duration }
+	all := make([]kept, len(s.Servers))
 	s.pollDuringFaults(func() {
 		for id, server := range s.Servers {
-			if !shortOfSpace(server) || server.Table().DeletedFiles() == 0 {
+			if !server.Up() || server.Table().DeletedFiles() == 0 {
 				continue
 			}
 			s.Checked("G10 space freed")
-			keptFor[id] += pollInterval
+			k := &all[id]
 			if !keepsDeletedFile(server) {
-				keptFor[id] = 0
+				*k = kept{}
+				continue
 			}
-			if keptFor[id] > freedWithin {
-				s.Fail("G10", "server %d is short of space, and has kept a deleted file for %v", id, keptFor[id])
+			k.total += pollInterval
+			if shortOfSpace(server) {
+				k.whileShort += pollInterval
+			}
+			if k.whileShort > freedWithin {
+				s.Fail("G10", "server %d is short of space, and has kept a deleted file for %v", id, k.whileShort)
+			} else if k.total > freedAtRestWithin {
+				s.Fail("G10", "server %d is quiet, and has not removed a deleted file in %v", id, k.total)
 			}
 		}
 	})

@@ -151,6 +151,15 @@ func TestSuiteRejectsWrongUseOfSpace(t *testing.T) {
 			s.On.RunBegan.Publish(s.Now())
 			s.wait(2 * freedWithin)
 		}},
+		{"is quiet, and has not removed a deleted file", func(s *scene) {
+			h := s.writeFile()
+			op := &dlmv1.Delete{File: "f", Lock: h.Lock, Token: h.Token}
+			s.do(h.Session, &dlmv1.Request{Op: &dlmv1.Request_Delete{Delete: op}})
+			s.do(h.Session, &dlmv1.Request{Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}})
+			s.servers[0].files = []string{"1"}
+			s.On.RunBegan.Publish(s.Now())
+			s.wait(freedAtRestWithin + time.Second)
+		}},
 	})
 }
 
