@@ -55,6 +55,9 @@ func freeInodesOf(st *syscall.Statfs_t) uint64 {
 // known.
 func Hazard(dir string) (string, error) {
 	st, err := statfs(dir)
+	if isBtrfs(&st) {
+		return btrfsHazard(dir)
+	}
 	return hazardOf(&st), err
 }
 

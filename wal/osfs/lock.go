@@ -28,6 +28,12 @@ func Lock(dir string) (unlock func() error, err error) {
 	return unlocker(f), nil
 }
 
+// LockToServe is [Lock] for the server itself. It also calls [OverwriteInPlace].
+func LockToServe(dir string) (unlock func() error, err error) {
+	OverwriteInPlace(dir)
+	return Lock(dir)
+}
+
 // LockToRead takes a shared lock, which keeps servers out of the directory until unlock is called.
 // It writes nothing. If a server holds the lock, the error wraps ErrLocked and names its process.
 func LockToRead(dir string) (unlock func() error, err error) {

@@ -28,6 +28,7 @@ func Restore(dir string, owner osfs.Owner, r *backup.Reader, how core.Rebirth, n
 		return cluster, 0, err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
+	osfs.OverwriteInPlace(dir)
 	how.ClusterID, how.WallMillis = id.ClusterID, wallMillis(now)
 	target := backup.Target{Rebirth: how, MemberID: id.MemberID}
 	c, err := backup.Restore(fsys, dir, r, target, osfs.LockName, osfs.LostAndFound, osfs.SiteName)
