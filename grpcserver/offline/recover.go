@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -33,6 +34,8 @@ type Recovery struct {
 	Wait time.Duration
 	// TokenFloor has the same meaning as the floor of [Restore].
 	TokenFloor uint64
+	// Force recovers without asking whether the other members are running.
+	Force bool
 }
 
 // RecoveredMember describes the cluster that [RecoverMember] created.
@@ -53,8 +56,8 @@ const FormerSuffix = ".former"
 
 // RecoverMember creates a new single-member cluster from the data directory of a surviving member.
 // Use it only if the quorum is permanently lost. After any failure or crash, dir holds either the
-// old state or the new cluster. It returns [ErrNoStore], [ErrNoSurvivor], osfs.ErrLocked if a
-// server is using the directory, or any error of [Restore].
+// old state or the new cluster. It returns [ErrNoStore], [ErrNoSurvivor], [ErrOthersRunning],
+// osfs.ErrLocked if a server is using the directory, or any error of [Restore].
 func RecoverMember(dir string, o Recovery) (r RecoveredMember, err error) {
 	exists, err := wal.Exists(osfs.New(), dir)
 	if err == nil && !exists {
@@ -110,6 +113,13 @@ func (r *RecoveredMember) remake(dir string, owner osfs.Owner, o Recovery) (err 
 	}
 	if len(r.Others) == 0 {
 		return fmt.Errorf("%w: it is the only member and needs no recovery: start the server", ErrNoSurvivor)
+	}
+	if !o.Force {
+		ctx, cancel := context.WithTimeout(context.Background(), askTime)
+		defer cancel()
+		if err := checkStopped(ctx, r.Others); err != nil {
+			return err
+		}
 	}
 	r.LongestTTL = s.LongestTTL()
 	if r.Quiet = o.Wait; o.Wait == 0 {

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -30,6 +31,10 @@ type RecoveredView struct {
 	quiet, ttl time.Duration
 }
 
+const othersRunningAdvice = "A recovery would end their locks, and drop the writes that this member lacks. " +
+	"Start this server again, and check 'dlm status'. If the quorum is lost for good, stop all servers and repeat. " +
+	"Use --force if this is a drill on a copy, or if those addresses now belong to other servers."
+
 func NewRecover() *cobra.Command {
 	var out output.Format
 	var o offline.Recovery
@@ -41,6 +46,10 @@ the voters is permanently lost.
 
 If they can be restarted instead, nothing is lost. If several members survive, use the one with the
 highest log index, which 'dlm debug wal DIR' prints.
+
+The command refuses while a server runs at another member's address, even an empty one. Stop those
+servers first. It cannot see members behind a network partition, and waits up to 10 s for them. Use
+--force for a drill on a copy, which the original's members cannot reach.
 
 Files, pools and limits survive; sessions and locks do not. Committed writes that had not reached this
 member are lost. New fencing tokens are higher than all old ones. Former members that come back are
@@ -65,6 +74,9 @@ DIR.former is renamed to DIR.former-N.`,
 				}
 			}
 			r, err := offline.RecoverMember(args[0], o)
+			if errors.Is(err, offline.ErrOthersRunning) {
+				return fmt.Errorf("%w\n%s", err, othersRunningAdvice)
+			}
 			if err != nil {
 				return restoreError(err)
 			}
@@ -83,6 +95,7 @@ DIR.former is renamed to DIR.former-N.`,
 	cmd.Flags().BoolVar(&o.Now, "now", false, nowUsage)
 	cmd.Flags().Var(cmdline.Duration(&o.Wait), "wait",
 		"how long the recovered server waits after starting before it grants locks (default: max-ttl, initially one day)")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "recover although servers are running at the other members' addresses")
 	cmd.Flags().StringVar(&o.Into, "data", "", "create the new cluster in this `directory` and leave DIR unchanged")
 	cmd.Flags().Uint64Var(&o.TokenFloor, "token-floor", 0, "grant no `token` below this one")
 	return cmd
