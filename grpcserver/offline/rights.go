@@ -1,6 +1,9 @@
 package offline
 
-import "dlm/core"
+import (
+	"dlm/core"
+	"dlm/internal/acl"
+)
 
 // CheckRights returns why a server would refuse a text of permissions as invalid, or nil.
 func CheckRights(text string) error { return core.CheckRights(text) }
@@ -10,3 +13,6 @@ func CheckRights(text string) error { return core.CheckRights(text) }
 func CheckLockout(current, next, who, token string) error {
 	return core.CheckLockout(current, next, who, token)
 }
+
+// IgnoredQuotas returns the quotas that can never apply in a text that is to replace the current one.
+func IgnoredQuotas(text, current string) []acl.Problem { return core.IgnoredQuotas(text, current) }

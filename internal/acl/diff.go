@@ -77,6 +77,20 @@ func CompareDates(before, after string) (all []NewDate) {
 	return all
 }
 
+// LostExpiries returns the tokens that have an expiry before, and are valid without one after, under
+// any name.
+func LostExpiries(before, after string) (all []Token) {
+	_, old := tokens(before)
+	is, _ := tokens(after)
+	for _, t := range old {
+		next, listed := is[t.Hash]
+		if listed && !next.Withdrawn && next.Expires.IsZero() && !t.Expires.IsZero() {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
 // missing returns the lines of text that other lacks, and the quotas that both have.
 func missing(text, other string) (lines []Line, quotas string) {
 	has := statements(other)

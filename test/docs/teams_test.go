@@ -1,6 +1,10 @@
 package docs
 
-import "strings"
+import (
+	"strings"
+
+	"dlm/internal/acl"
+)
 
 // teams follows the guide in two terminals: the operator's, and that of a team member who has only
 // the three files that the guide hands out.
@@ -12,7 +16,7 @@ func (g guide) teams() {
 	setUp, use, withdraw := g.transcripts[:2], g.transcripts[2:4], g.transcripts[4:]
 
 	s := newSite(g.t, true)
-	s.run("echo 'alice operate' >first.txt; dlm rights set first.txt --yes")
+	s.run("printf '%s\\n' 'alice operate' '" + acl.Everybody + "' >first.txt; dlm rights set first.txt --yes")
 	local := strings.NewReplacer(
 		"a.example:50051", s.Addresses[0],
 		"b.example:50051", s.Addresses[1],

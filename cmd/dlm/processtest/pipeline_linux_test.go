@@ -1,6 +1,10 @@
 package processtest
 
-import "testing"
+import (
+	"testing"
+
+	"dlm/internal/acl"
+)
 
 func TestNamedRuns(t *testing.T) {
 	t.Parallel()
@@ -59,6 +63,34 @@ func TestDryRunWarns(t *testing.T) {
 		try 76 "$(without token)"
 		try 0 "$(without second)"`,
 		"not authenticated", "add the line 'admin operate'", "invalidate the token that you use")
+}
+
+// Each of these files allows more than it seems to.
+func TestRightsSetRefusesHiddenAccess(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServer(t)
+	wantOutput(t, addr, `set -ex
+		dlm rights token admin --file token; export DLM_TOKEN_FILE=token
+		printf '%s\n' 'admin operate' '`+acl.Everybody+`' '* quota locks=9' >first
+		dlm rights set first --keep-tokens --yes
+		dlm rights token guest --expires 1h --file guest
+		edit() { dlm rights | sed "$1" | dlm rights set - "${@:2}"; }
+
+		exits 2 edit '$a ci quota locks=1' --yes
+		edit '/^admin operate/a ci quota locks=1'
+
+		exits 2 edit 's/ *#.*//'
+		exits 2 edit 's/@expires=[^ ]*//'
+		exits 2 edit 's/@expires=[^ ]*//; s/^guest/other/'
+		edit 's/ *#.*//' --keep-tokens
+		dlm rights | grep @expires=
+		edit 's/@expires=[^ ]*//' --yes
+
+		edit '$a backup operate'
+		exits 2 edit '$a ci acquire ci/*'
+		edit '$a ci acquire ci/*' --yes
+		edit 's/^\* acquire.*/bob acquire bob/'`,
+		"locks=1 can never apply", "remove the expiry of 1 access token", "Remove that * line")
 }
 
 func TestBackupOfAStoppedMember(t *testing.T) {

@@ -46,9 +46,14 @@ always has an operator.
 If FILE contains the line '# version N' that 'dlm rights' prints, the command fails if the permissions
 have changed since that version.
 
-A line that cannot mean what it seems to, such as one with commas between names, is an error. Three
-changes require --yes: the first rules, which lock out every client that they do not name; an empty
-file; and a file without a version line that would drop a valid access token or revive a revoked one.
+A line that cannot mean what it seems to, such as one with commas between names, is an error. So is a
+new quota that can never apply, because earlier lines set that quota for all of its clients.
+
+Five changes require --yes: the first rules, which lock out every client that they do not name; an
+empty file; a file without a version line that would drop a valid access token or revive a revoked one;
+removing a token's expiry; and a narrower rule beside the line '` + acl.Everybody + `',
+which restricts nobody until you remove that line.
+
 A client that loses a permission keeps the locks that it holds and can release them.
 
 A permission for @oidc:ISSUER:*, or for the subjects repo:* or project_path:*, gets a warning: on GitHub
@@ -67,7 +72,7 @@ A dry run warns if the same command without --dry-run would be refused, and stil
 		},
 	}
 	cmd.Flags().BoolVar(&r.yes, "yes", false,
-		"confirm the first rules, an empty file, or dropping or reviving access tokens")
+		"confirm a change that may lock clients out, or allow more than it seems to")
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "check the file and print what would change, but change nothing")
 	cmd.Flags().BoolVar(&r.keepTokens, "keep-tokens", false,
 		"leave the cluster's access tokens as they are, and ignore the file's token lines")
@@ -173,6 +178,8 @@ func (r *rightsChange) warnOfLockout(ctx context.Context, c *client.Client, curr
 // confirm refuses a change that needs --yes. empty describes the file, without the tokens that are kept.
 func (r *rightsChange) confirm(ctx context.Context, c *client.Client, diff acl.Diff, empty bool, current string) error {
 	restricted := acl.Restricts(current)
+	unlimited := acl.LostExpiries(current, r.text)
+	narrower := acl.NarrowerThanEverybody(current, r.text)
 	switch {
 	case r.yes:
 	case r.version == nil && len(diff.Dropped)+len(diff.Revived) > 0:
@@ -180,6 +187,14 @@ func (r *rightsChange) confirm(ctx context.Context, c *client.Client, diff acl.D
 			"Use --keep-tokens to leave the tokens as they are, or --yes to confirm.",
 			r.file, output.Count(len(diff.Dropped), "valid access token"),
 			output.Count(len(diff.Revived), "revoked one"))
+	case len(unlimited) > 0:
+		return exit.Usagef("%s would remove the expiry of %s, which is the comment %sDATE in a token's line.\n"+
+			"Nothing was changed. Use --keep-tokens to leave the tokens as they are, or --yes to confirm.",
+			r.file, output.Count(len(unlimited), "access token"), acl.ExpiryMark)
+	case len(narrower) > 0:
+		return exit.Usagef("%s: line %d restricts nobody, because rules only add, and '%s' allows more.\n"+
+			"Nothing was changed. Remove that * line, and give each client the rules that it needs. "+
+			"Or use --yes to keep both.", r.file, narrower[0].Number, acl.Everybody)
 	case empty && !restricted:
 		return exit.Usagef("%s is empty, or has only comments.\nNothing was changed. Use --yes to apply it.", r.file)
 	case acl.Restricts(r.text) && !restricted:
@@ -195,7 +210,7 @@ const maxShown = 20
 // that was accepted before still is.
 func (r *rightsChange) check(current string) error {
 	var mistakes []string
-	for _, p := range acl.Lint(r.text, current) {
+	for _, p := range slices.Concat(acl.Lint(r.text, current), offline.IgnoredQuotas(r.text, current)) {
 		if p.InForce {
 			fmt.Fprintf(r.log, "dlm: warning: %s: %s\n", r.file, p)
 		} else {
