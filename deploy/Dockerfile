@@ -1,8 +1,12 @@
-# docker build -f deploy/Dockerfile -t dlm . && docker run -v dlm:/data -p 127.0.0.1:50051:50051 dlm
+# docker build -f deploy/Dockerfile -t dlm . && docker run -v dlm:/data -p 127.0.0.1:50051:50051 dlm --insecure
+#
+# The server listens on all of the container's addresses, so it needs the --tls-* flags or --insecure.
 #
 # The first two stages build the image's files. `make image` builds them outside a container instead,
 # and replaces the stage "root", so it pulls nothing.
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+#
+# The official image ignores the toolchain line of go.mod, so its tag repeats that version.
+FROM --platform=$BUILDPLATFORM golang:1.26.8 AS build
 ARG TARGETARCH
 WORKDIR /src
 COPY . .

@@ -14,14 +14,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-
-	"dlm/grpcserver/internal/listener"
 )
 
 // Admin serves metrics, health, readiness and profiles over HTTP. It can run before the [Server]
 // exists, so it also answers while the data directory is being recovered.
 type Admin struct {
 	server atomic.Pointer[Server]
+	names  []string // the host names that are known before the server exists
+}
+
+// NewAdmin returns the pages for a server that will be opened with o.
+func NewAdmin(o Options) *Admin {
+	advertised, _, _ := net.SplitHostPort(o.Advertise) // it may be empty
+	return &Admin{names: append([]string{advertised}, o.WebNames...)}
 }
 
 // Show sets the server that a reports on.
@@ -37,7 +42,7 @@ func (a *Admin) Serve(l net.Listener, logger *slog.Logger) (stop func()) {
 		ErrorLog:    slog.NewLogLogger(logger.Handler(), slog.LevelWarn),
 		IdleTimeout: time.Minute, ConnState: atMost(adminConns),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, remoteKey{}, !listener.OneMachine(c))
+			return context.WithValue(ctx, adminConnKey{}, describeAdminConn(c))
 		},
 	}
 	ended := make(chan struct{})
@@ -54,9 +59,6 @@ func (a *Admin) Serve(l net.Listener, logger *slog.Logger) (stop func()) {
 		<-ended
 	}
 }
-
-// remoteKey is the context key that says whether a request comes from another machine.
-type remoteKey struct{}
 
 // adminConns is how many connections there may be to these pages: they use descriptors that the disk needs.
 const adminConns = 16
@@ -80,17 +82,17 @@ func (a *Admin) pages() http.Handler {
 	mux := http.NewServeMux()
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), a)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", a.notRebound(promhttp.HandlerFor(registry, promhttp.HandlerOpts{})))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok: the process is running") })
 	mux.HandleFunc("GET /readyz", a.ready)
-	mux.HandleFunc("GET /status", a.status)
-	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
-	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	mux.HandleFunc("GET /status", a.localOnly(a.status))
+	mux.HandleFunc("GET /debug/pprof/", a.localOnly(pprof.Index))
+	mux.HandleFunc("GET /debug/pprof/cmdline", a.localOnly(pprof.Cmdline))
+	mux.HandleFunc("GET /debug/pprof/profile", a.localOnly(pprof.Profile))
+	mux.HandleFunc("GET /debug/pprof/symbol", a.localOnly(pprof.Symbol))
+	mux.HandleFunc("GET /debug/pprof/trace", a.localOnly(pprof.Trace))
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintln(w, "/metrics      for Prometheus\n/healthz      200 while the process is running\n/readyz       200 while this member knows the leader, has caught up and awaits no promotion\n/status       this member's own view of its disk and of the other members\n/debug/pprof/ profiles")
+		fmt.Fprintln(w, "/metrics      for Prometheus\n/healthz      200 while the process is running\n/readyz       200 while this member knows the leader, has caught up and awaits no promotion\n/status       this member's own view of its disk and of the other members (only for its own machine)\n/debug/pprof/ profiles (only for its own machine)")
 	})
 	return mux
 }
@@ -111,8 +113,8 @@ func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 		why = s.notReady()
 	}
 	if why != nil {
-		remote, _ := r.Context().Value(remoteKey{}).(bool)
-		http.Error(w, "not ready: "+reasonFor(!remote, why), http.StatusServiceUnavailable)
+		getsDetail := !adminConnOf(r).remote && a.knowsHost(r)
+		http.Error(w, "not ready: "+reasonFor(getsDetail, why), http.StatusServiceUnavailable)
 		return
 	}
 	fmt.Fprintln(w, "ok: serving")

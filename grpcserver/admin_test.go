@@ -2,10 +2,13 @@ package grpcserver
 
 import (
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"dlm/test/kit/rig"
 )
 
 // While the data directory is recovered there is no server yet.
@@ -26,5 +29,73 @@ func TestNotReadyBeforeTheServer(t *testing.T) {
 		if r.StatusCode != want || strings.Contains(body, "dlm_") || strings.Contains(body, "recovering") != (path == "/readyz") {
 			t.Errorf("%s: %d %s", path, r.StatusCode, body)
 		}
+	}
+}
+
+// relabeled is a listener whose connections report other addresses.
+type relabeled struct {
+	net.Listener
+	from, to string
+}
+
+type relabeledConn struct {
+	net.Conn
+	from, to string
+}
+
+func (l relabeled) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return relabeledConn{c, l.from, l.to}, err
+}
+
+func (c relabeledConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.from)} }
+func (c relabeledConn) LocalAddr() net.Addr  { return &net.TCPAddr{IP: net.ParseIP(c.to)} }
+
+func TestAdminAccess(t *testing.T) {
+	const loopback, own, other = "127.0.0.1", "10.0.0.1", "10.0.0.2"
+	const ok, forbidden, misdirected = http.StatusOK, http.StatusForbidden, http.StatusMisdirectedRequest
+	for _, c := range []struct {
+		from, to, host   string
+		metrics, private int
+	}{
+		{loopback, loopback, "localhost:50052", ok, ok},
+		{loopback, loopback, "[::1]:50052", ok, ok},
+		{loopback, loopback, "Alias.example.:50052", ok, ok},
+		{loopback, loopback, "a.example", ok, ok},
+		{loopback, loopback, "site.example:50052", misdirected, misdirected},
+		{loopback, loopback, "localhost.site.example", misdirected, misdirected},
+		{own, own, own, ok, ok},
+		{own, own, "site.example", ok, misdirected},
+		{other, own, "any.example", ok, forbidden},
+		{other, own, "localhost", ok, forbidden},
+	} {
+		l, err := rig.Listen()
+		check(t, err)
+		a := NewAdmin(Options{Advertise: "a.example:50051", WebNames: []string{"alias.example"}})
+		stop := a.Serve(relabeled{l, c.from, c.to}, nil)
+		want := map[string]int{"/healthz": ok, "/readyz": http.StatusServiceUnavailable, "/metrics": c.metrics}
+		for _, path := range []string{"/status", "/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/cmdline", "/debug/pprof/symbol"} {
+			want[path] = c.private
+		}
+		if c.private != ok { // these would take their time
+			want["/debug/pprof/profile?seconds=1"], want["/debug/pprof/trace"] = c.private, c.private
+		}
+		for path, status := range want {
+			request, err := http.NewRequest(http.MethodGet, "http://"+l.Addr().String()+path, nil)
+			check(t, err)
+			request.Host, request.Close = c.host, true
+			r, err := http.DefaultClient.Do(request)
+			check(t, err)
+			body, err := io.ReadAll(r.Body)
+			check(t, err)
+			check(t, r.Body.Close())
+			if r.StatusCode != status {
+				t.Errorf("%+v, %s: status %d, want %d", c, path, r.StatusCode, status)
+			}
+			if path == "/readyz" && strings.Contains(string(body), "recovering") != (c.private == ok) {
+				t.Errorf("%+v: /readyz says %s", c, body)
+			}
+		}
+		stop()
 	}
 }

@@ -65,7 +65,7 @@ func saysWhy(t *testing.T, s *Server, address, reason string) {
 	var a Admin
 	a.Show(s)
 	w := httptest.NewRecorder()
-	a.pages().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+	a.pages().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/readyz", nil))
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), reason) {
 		t.Errorf("/readyz: %d %s", w.Code, w.Body)
 	}

@@ -40,7 +40,7 @@ func (s settings) group(o *grpcserver.Options) error {
 		return fmt.Errorf("%w: --rejoin needs --join, which names the cluster to join", errUsage)
 	}
 	if s.linger.limit != 0 && !s.linger.enabled {
-		return fmt.Errorf("%w: --linger-for needs --linger", errUsage)
+		return fmt.Errorf("%w: --linger-for needs --linger, which --rejoin implies", errUsage)
 	}
 	if s.linger.enabled && !s.rejoin {
 		return fmt.Errorf("%w: --linger needs --rejoin; without it a removed member cannot return anyway", errUsage)

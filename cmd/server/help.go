@@ -18,7 +18,7 @@ func flagGroups() []help.FlagGroup {
 		{Title: "Cluster", Flags: []string{
 			"join", "name", "peer-secret", "rejoin", "linger", "linger-for", "allow-shared-address",
 		}},
-		{Title: "TLS", Flags: []string{"tls-cert", "tls-key", "tls-client-ca"}},
+		{Title: "TLS", Flags: []string{"tls-cert", "tls-key", "tls-client-ca", "insecure"}},
 		{Title: "OpenID Connect", Flags: []string{
 			"oidc-issuer", "oidc-audience", "oidc-issuer-audience", "oidc-ca", "oidc-token-file",
 		}},

@@ -32,14 +32,14 @@ func (l lingering) wait(ctx context.Context, logger *slog.Logger) error {
 }
 
 // idle serves only the admin pages, so that a liveness probe passes and a readiness probe fails.
-func idle(ctx context.Context, adminOn string, logger *slog.Logger) error {
+func idle(ctx context.Context, o grpcserver.Options, adminOn string, logger *slog.Logger) error {
 	if adminOn != "" {
 		l, err := listen(ctx, "--admin", adminOn)
 		if err != nil {
 			return err
 		}
 		logger.Info("serving metrics, health and profiles", "address", l.Addr().String())
-		defer new(grpcserver.Admin).Serve(l, logger)()
+		defer grpcserver.NewAdmin(o).Serve(l, logger)()
 	}
 	logger.Warn("idle for maintenance: this server does not serve until it is started without --idle")
 	<-ctx.Done()

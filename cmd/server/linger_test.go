@@ -14,7 +14,7 @@ import (
 	"dlm/test/kit/testsize"
 )
 
-// With --linger a removed server stays alive and unready, so nothing restarts it. It rejoins at its
+// With --rejoin a removed server stays alive and unready, so nothing restarts it. It rejoins at its
 // next start, also if it was down when it was removed.
 func TestLinger(t *testing.T) {
 	testsize.Slow(t)
@@ -33,7 +33,7 @@ func TestLinger(t *testing.T) {
 	cluster := &rig.Cluster{Addresses: listen, Command: func(member int) *exec.Cmd {
 		cmd := exec.Command(os.Args[0], rig.MemberArgs(rig.MemberDir(dir, member), listen, member)...)
 		if member == 1 {
-			cmd.Args = append(cmd.Args, "--admin", admin, "--rejoin", "--linger")
+			cmd.Args = append(cmd.Args, "--admin", admin, "--rejoin")
 		}
 		cmd.Env = append(os.Environ(), asProcess+"=1")
 		return cmd

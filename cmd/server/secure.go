@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net"
 
 	"github.com/spf13/pflag"
 
@@ -27,4 +28,18 @@ func checkTLS(t grpcserver.TLS, o *grpcserver.Options) error {
 	}
 	o.TLS = &t
 	return nil
+}
+
+// checkLoopback refuses an address that other machines can reach. It resolves a name as listen does.
+func checkLoopback(address string) error {
+	at, err := net.ResolveTCPAddr("tcp", address)
+	if err != nil {
+		return fmt.Errorf("cannot listen on %s: %w", address, err)
+	}
+	if at.IP.IsLoopback() {
+		return nil
+	}
+	return fmt.Errorf("%w: without TLS, anyone who reaches %s would have full access. "+
+		"Either set --tls-cert, --tls-key and --tls-client-ca ('dlm certs' creates the files), "+
+		"or allow that access with --insecure (or %s=true)", errUsage, address, envName("insecure"))
 }

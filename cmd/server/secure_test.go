@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -85,7 +86,7 @@ func TestWarnsOfOpenAddress(t *testing.T) {
 		args []string
 		warn bool
 	}{
-		{[]string{"--listen", "0.0.0.0:0"}, true},
+		{[]string{"--listen", "0.0.0.0:0", "--insecure"}, true},
 		{[]string{"--listen", "127.0.0.1:0"}, false},
 		{[]string{"--listen", "0.0.0.0:0", "--tls-cert", p.Cert, "--tls-key", p.Key, "--tls-client-ca", ca}, false},
 	} {
@@ -99,6 +100,37 @@ func TestWarnsOfOpenAddress(t *testing.T) {
 	}
 	if code, _, stderr := command(nil, "--tls-cert", p.Cert, "--tls-key", p.Key); code != exitUsage || !strings.Contains(stderr, "--tls-client-ca is missing") {
 		t.Errorf("half of the flags: exit code %d, %s", code, stderr)
+	}
+}
+
+func TestOpenAddressNeedsInsecure(t *testing.T) {
+	for _, c := range []struct {
+		vars map[string]string
+		args []string
+	}{
+		{nil, []string{"--listen", "0.0.0.0:0"}},
+		{nil, []string{"--listen", "[::]:0"}},
+		{nil, []string{"--listen", ":0"}},
+		{nil, []string{"--listen", "203.0.113.1:0"}},
+		{map[string]string{"DLM_SERVER_LISTEN": "0.0.0.0:0", "DLM_SERVER_INSECURE": "false"}, nil},
+	} {
+		dir := filepath.Join(t.TempDir(), "data")
+		code, _, stderr := command(c.vars, append(c.args, "--data", dir, "--site", "here")...)
+		namesBoth := strings.Contains(stderr, "--tls-cert") && strings.Contains(stderr, "--insecure")
+		if code != exitUsage || !namesBoth {
+			t.Errorf("%v %q: exit code %d, %s", c.vars, c.args, code, stderr)
+		}
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("%v %q has created the data directory", c.vars, c.args)
+		}
+	}
+	for _, vars := range []map[string]string{
+		{"DLM_SERVER_LISTEN": "localhost:0"},
+		{"DLM_SERVER_LISTEN": "0.0.0.0:0", "DLM_SERVER_INSECURE": "true"},
+	} {
+		s := launch(t, vars, "--data", t.TempDir())
+		s.log.waitFor(t, "msg=serving")
+		s.stop()
 	}
 }
 

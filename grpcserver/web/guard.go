@@ -36,7 +36,7 @@ var (
 
 // admit rejects a request that a foreign page may have sent.
 func (h *Handler) admit(r *http.Request) error {
-	if mayBeRebound(r) && !h.knows(hostOf(r.Host)) {
+	if mayBeRebound(r) && !KnowsHost(r.Host, h.Named) {
 		host := hostOf(r.Host)
 		return &failure{status: http.StatusMisdirectedRequest, Reason: "unknown_host", Message: fmt.Sprintf(
 			"unknown host name %q: use the server's IP address, or start the server with --web-name %s", host, host)}
@@ -62,10 +62,12 @@ func mayBeRebound(r *http.Request) bool {
 	return r.TLS == nil && !fromProgram
 }
 
-// knows reports whether host names this server. HAProxy's health checks send no Host at all.
-func (h *Handler) knows(host string) bool {
+// KnowsHost reports whether a Host header names this server. named judges the names other than
+// localhost. HAProxy's health checks send no Host at all.
+func KnowsHost(header string, named func(host string) bool) bool {
+	host := hostOf(header)
 	_, err := netip.ParseAddr(host)
-	return err == nil || host == "" || host == "localhost" || h.Named(host)
+	return err == nil || host == "" || host == "localhost" || named(host)
 }
 
 func foreign(origin string) error {

@@ -170,7 +170,10 @@ var rules = []rule{
 	{pkg: "dlm/grpcserver/readiness", why: "dlm asks the question without linking the server"},
 	{
 		pkg: "dlm/grpcserver/offline", why: "dlm works on data directories without linking the server",
-		ours: []string{api, "dlm/core", "dlm/grpcserver/internal/datadir", "dlm/replica", "dlm/replica/backup", "dlm/wal", "dlm/wal/osfs"},
+		ours: []string{
+			api, "dlm/core", "dlm/grpcserver/internal/datadir", "dlm/grpcserver/readiness", "dlm/internal/acl",
+			"dlm/replica", "dlm/replica/backup", "dlm/wal", "dlm/wal/osfs",
+		},
 	},
 	{
 		pkg: "dlm/replica/admission", why: "whether a data directory may serve is decided from hellos alone",

@@ -116,7 +116,8 @@ func (h *hosts) at(member int, argv ...string) error { return sh(h.enter(member,
 func (h *hosts) address(member int) string { return ip(member) + ":50051" }
 
 func (h *hosts) command(member int, program string, args ...string) *exec.Cmd {
-	argv := h.enter(member, append([]string{program}, append(args, "--listen", h.address(member))...)...)
+	// The variable also suits a release that has no such flag.
+	argv := h.enter(member, append([]string{"env", "DLM_SERVER_INSECURE=true", program}, append(args, "--listen", h.address(member))...)...)
 	return exec.Command(argv[0], argv[1:]...)
 }
 

@@ -13,9 +13,9 @@ import (
 
 func (a artifacts) renderChart(t *testing.T) {
 	sh(t, t.TempDir(), nil, `set -x
-		helm lint --strict "$0"
+		helm lint --strict "$0" --set insecure=true
 		helm show chart "$0" | grep -Fx "appVersion: $1"
-		helm template dlm "$0" | grep -Fx 'kind: StatefulSet'
+		helm template dlm "$0" --set insecure=true | grep -Fx 'kind: StatefulSet'
 		diff -r --exclude Chart.yaml "$2/dlm" "$3/../../deploy/helm/dlm"`,
 		filepath.Join(a.dir, a.chart()), a.version, filepath.Join(a.unpacked, a.chart()), a.dir)
 }

@@ -69,6 +69,11 @@ func TestModulesNameOnePatchedToolchain(t *testing.T) {
 	if want == "" {
 		t.Fatal("go.mod names no patch release as its toolchain")
 	}
+	// Go's official image sets GOTOOLCHAIN=local, so it ignores that line.
+	base := " golang:" + strings.TrimPrefix(want, "toolchain go") + " "
+	if !strings.Contains(read(t, "../../deploy/Dockerfile"), base) {
+		t.Errorf("deploy/Dockerfile does not build with%s", base)
+	}
 	for _, file := range strings.Fields(sh(t, "../..", nil, `scripts/sources . | tr '\0' '\n' | grep '/go.mod$' | grep -v testdata`)) {
 		if got := line.FindString(read(t, "../..", file)); got != want {
 			t.Errorf("%s has %q, but go.mod has %q", file, got, want)

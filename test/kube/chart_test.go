@@ -41,8 +41,11 @@ func needHelm(t *testing.T) {
 	t.Parallel()
 }
 
-// helm runs without a cluster, whatever the developer's kubeconfig says.
-func helm(args ...string) ([]byte, error) {
+// helm allows values without TLS.
+func helm(args ...string) ([]byte, error) { return bareHelm(append(args, "--set=insecure=true")...) }
+
+// bareHelm runs without a cluster, whatever the developer's kubeconfig says.
+func bareHelm(args ...string) ([]byte, error) {
 	cmd := exec.Command("helm", args...)
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+os.DevNull)
 	var stderr bytes.Buffer
@@ -192,6 +195,7 @@ func TestMistakesAreRefused(t *testing.T) {
 		"offline=true":                           "offline",
 		"offline=other-0":                        "must name a pod",
 		"extraArgs={--join=}":                    "sets that flag itself",
+		"extraArgs={--insecure}":                 "sets that flag itself",
 		"fullnameOverride=Locks":                 "must start with a letter",
 		"monitoring.prometheusRule.enabled=true": "needs monitoring.podMonitor",
 	} {

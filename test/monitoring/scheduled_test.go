@@ -129,7 +129,7 @@ func latest(hours []int, now int) int {
 // cut to the history instead.
 func chartRules(t *testing.T, maxAge int, history string) string {
 	helm := exec.Command("helm", "template", "dlm", "../../deploy/helm/dlm", "--namespace=locks", "--kube-version=1.34.0",
-		"--show-only=templates/monitoring.yaml", "--set=backup.enabled=true,monitoring.podMonitor.enabled=true",
+		"--show-only=templates/monitoring.yaml", "--set=insecure=true,backup.enabled=true,monitoring.podMonitor.enabled=true",
 		fmt.Sprintf("--set=monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.backupMaxAge=%dh", maxAge))
 	out, err := helm.CombinedOutput()
 	_, text, found := strings.Cut(string(out), "kind: PrometheusRule")

@@ -46,6 +46,7 @@ func (s *servers) command(member int, dir string) *exec.Cmd {
 	args := append(rig.MemberArgs(filepath.Join(dir, "data"), s.addresses, member),
 		"--listen", s.listen[member], "--advertise", s.addresses[member], "--peer-secret", secret)
 	cmd := exec.Command(s.program, args...)
+	cmd.Env = append(cmd.Environ(), "DLM_SERVER_INSECURE=true") // a released program may lack the flag
 	cmd.Err = errors.Join(cmd.Err, os.WriteFile(secret, []byte("the secret of a benchmark cluster"), 0o600))
 	return cmd
 }

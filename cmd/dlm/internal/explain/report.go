@@ -109,7 +109,7 @@ func hintFor(err error, code int) string {
 	case errors.Is(err, client.ErrUpgrade):
 		return "" // the error includes its own advice
 	case errors.Is(err, client.ErrDiskFull):
-		return "Free up disk space on the server. Files deleted with 'dlm rm' release their space at the next snapshot."
+		return "Free up disk space on the server. Files deleted with 'dlm rm' release their space within a minute."
 	case code == exit.Limit:
 		return "Run 'dlm limits' to see the limits, and 'dlm limits set' to change them."
 	case code == exit.NotAcquired, errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout):
@@ -118,7 +118,8 @@ func hintFor(err error, code int) string {
 		return "Run 'dlm locks', 'dlm sessions', 'dlm files' or 'dlm pools' to see what exists."
 	case errors.Is(err, client.ErrDamaged):
 		return "Start any members that are down, and try again. If none has an intact copy, " +
-			"delete the file and append it again from a backup."
+			"restart the servers one by one, which rewrites recent appends from the log. " +
+			"Only if the file is still corrupt, delete it and append it again from a backup."
 	case errors.As(err, &refused) && refused.Reason == dlmv1.Reason_REASON_LOCK_REVOKED:
 		return "Stop the work that the lock protects. The next holder waits until the lock is released."
 	case errors.Is(err, client.ErrLost):
