@@ -60,7 +60,7 @@ func reportOutage(ctx context.Context, g *cli.Globals, c *client.Client, answere
 		switch {
 		case ctx.Err() != nil, g.Quiet && answered.Load():
 			return
-		case g.Quiet, g.DiskShortage.Load() != nil: // watchDisk reports a full disk
+		case g.Quiet, why == "":
 			line.Clear()
 		case line.OnTerminal():
 			line.Set(text)
@@ -72,6 +72,7 @@ func reportOutage(ctx context.Context, g *cli.Globals, c *client.Client, answere
 }
 
 // whyNoSession asks the cluster why it opens no session, and reports whether a member has told that.
+// The reason is empty for a full disk, which watchDisk reports.
 func whyNoSession(ctx context.Context, c *client.Client) (why string, told bool) {
 	ctx, cancel := cli.WithDetailTimeout(ctx)
 	defer cancel()
@@ -83,6 +84,9 @@ func whyNoSession(ctx context.Context, c *client.Client) (why string, told bool)
 		return "the cluster was restored or recovered, and grants no locks for another " + human.Span(left), true
 	}
 	members, _ := memberview.List(ctx, c) // without them, the general reason is given
+	if len(blockingMembers(members, DiskRejectsSessions, false)) > 0 {
+		return "", true
+	}
 	if stall := memberview.Stall(members); stall != "" {
 		return stall, true
 	}
