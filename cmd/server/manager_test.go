@@ -20,6 +20,25 @@ func TestTellsServiceManagerWhyItWaits(t *testing.T) {
 	}
 }
 
+// The service manager, the log and the image's health check all name the command that the server waits for.
+func TestSaysThatItWaitsForABootstrap(t *testing.T) {
+	const advice = "run 'dlm members bootstrap' once"
+	socket := t.TempDir() + "/notify"
+	said := listenAsManager(t, socket)
+	address := "127.0.0.1:" + reservedPort(t)
+	s := launch(t, map[string]string{"NOTIFY_SOCKET": socket}, "--data", t.TempDir(), "--listen", address, "--advertise", address)
+	defer s.stop()
+	if got := said(); !strings.Contains(got, advice) || strings.Contains(got, "READY") {
+		t.Errorf("the first message is %q", got)
+	}
+	s.log.waitFor(t, advice)
+	var out strings.Builder
+	code := run(t.Context(), []string{"health", "--listen", address}, nil, &out, &out)
+	if code == 0 || !strings.Contains(out.String(), advice) {
+		t.Errorf("the health check exits with %d: %s", code, &out)
+	}
+}
+
 func TestWaitingStatusIsOneLine(t *testing.T) {
 	got := waitingStatus(errors.New("first\nsecond"))
 	if want := "STATUS=waiting for a cluster: first; second"; got != want {

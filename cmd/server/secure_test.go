@@ -13,6 +13,7 @@ import (
 
 	"dlm/client"
 	"dlm/internal/certs"
+	"dlm/test/kit/rig"
 )
 
 // authority makes one, and returns what issues certificates of it.
@@ -33,6 +34,16 @@ func authority(t *testing.T) (ca string, issue func(name string, hosts ...string
 	}
 }
 
+// usedDirectory returns the data directory of a cluster of one, with which no server waits for a bootstrap.
+func usedDirectory(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	s := launch(t, nil, "--data", dir, "--listen", "127.0.0.1:0")
+	s.log.waitFor(t, "msg=serving")
+	s.stop()
+	return dir
+}
+
 // Certificates of one name are all that members need to know each other by. Another certificate of the same authority makes no member, and
 // clients reach the leader through a follower.
 func TestClusterWithMutualTLS(t *testing.T) {
@@ -46,14 +57,17 @@ func TestClusterWithMutualTLS(t *testing.T) {
 	}
 	ours := issue("server", "a.example")
 	first := member(ours)
-	address := first.addressOf("serving")
+	address := first.addressOf("waiting for a member, or for a bootstrap")
+	alice := issue("alice")
+	if err := rig.Bootstrap(t.Context(), address, client.WithTLS(ca, alice.Cert, alice.Key)); err != nil {
+		t.Fatal(err)
+	}
 	second := member(ours, "--join", address)
 	follower := second.addressOf("serving")
 
 	stranger := member(issue("web", "b.example"), "--join", address)
 	stranger.log.waitFor(t, `certificate is for \"server\", but this member's is for \"web\"`)
 
-	alice := issue("alice")
 	c, err := client.Dial(follower, client.WithTLS(ca, alice.Cert, alice.Key))
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +104,7 @@ func TestWarnsOfOpenAddress(t *testing.T) {
 		{[]string{"--listen", "127.0.0.1:0"}, false},
 		{[]string{"--listen", "0.0.0.0:0", "--tls-cert", p.Cert, "--tls-key", p.Key, "--tls-client-ca", ca}, false},
 	} {
-		s := launch(t, nil, append(c.args, "--data", t.TempDir())...)
+		s := launch(t, nil, append(c.args, "--data", usedDirectory(t))...)
 		s.log.waitFor(t, "msg=serving")
 		s.stop()
 		log := s.log.String()
@@ -149,7 +163,7 @@ func TestUnusableCertificateAtStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := launch(t, nil, append(flags(expired), "--admin", "127.0.0.1:0", "--log-format", "json")...)
+	s := launch(t, nil, append(flags(expired), "--data", usedDirectory(t), "--admin", "127.0.0.1:0", "--log-format", "json")...)
 	defer s.stop()
 	s.log.waitFor(t, `the certificate of \"server\" expired on`)
 	s.log.waitFor(t, "a certificate has expired")

@@ -72,7 +72,7 @@ func moveServer(t *testing.T, from, to string) {
 	data := rig.MemberDir(c.dir, 0)
 	c.ok(c.Stop(0))
 	c.ok(os.RemoveAll(data))
-	c.run(to, inOwnDir+fmt.Sprintf("dlm restore backup --data %q", data))
+	c.run(to, inOwnDir+fmt.Sprintf("dlm restore backup --now --data %q", data))
 	c.ok(c.Start(0))
 	c.run(to, inOwnDir+intact)
 }

@@ -48,6 +48,7 @@ func newSite(t *testing.T, tls bool) *site {
 		for member in 1 2 3; do mkdir $member; cp certs/ca.crt certs/server.* $member; done
 		mkdir first; cp certs/ca.crt certs/alice.* first; ln -s first client`)
 	s.must(s.StartAll())
+	s.run("dlm members bootstrap --connect-timeout 2m --server " + addresses[0])
 	s.awaitHealthy()
 	return s
 }

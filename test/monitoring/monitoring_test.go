@@ -169,6 +169,7 @@ func scrapedServer(t *testing.T) (prometheus string, work func()) {
 	server := start("server --log-format json --metrics-prefix a --listen " + listen + " --admin " + admin +
 		" --oidc-audience locks --oidc-issuer mock=" + mock.URL + " --oidc-ca mock=" + mockCA +
 		" --tls-cert certs/server.crt --tls-key certs/server.key --tls-client-ca certs/ca.crt")
+	run("dlm members bootstrap --connect-timeout 2m")
 	if _, err := server.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -142,9 +142,9 @@ func (c *cluster) restrict(lines string, principals ...string) map[string]string
 		check(c.t, err)
 		tokens[who] = token
 	}
-	c.client = c.dial(client.WithToken(func() (string, error) { return tokens["root"], nil }))
 	rights, err := c.client.Rights(ctx)
 	check(c.t, err)
 	check(c.t, c.client.SetRights(ctx, rights.GetVersion(), rights.GetText()+"root operate\n"+lines))
+	c.client = c.dial(client.WithToken(func() (string, error) { return tokens["root"], nil }))
 	return tokens
 }

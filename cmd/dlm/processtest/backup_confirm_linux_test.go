@@ -91,6 +91,7 @@ func TestBackupIsConfirmedWithATokenFromAPipe(t *testing.T) {
 	addr, _ := startServerOn(t, filepath.Join(dir, "data"))
 	code, out := shell(t, addr, dir, `set -e
 		dlm rights token admin --file token
+		echo admin operate | dlm rights set - --keep-tokens --yes
 		dlm backup file --token-file <(cat token) 2> err
 		cat err
 		test ! -s err`)

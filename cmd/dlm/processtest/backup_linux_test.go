@@ -56,10 +56,10 @@ func TestBackupAndRestore(t *testing.T) {
 		test "$(dlm backup . --list)" = "$(ls dlm-000003-* dlm-000004-*)"
 		dlm restore offline.backup --check -o json > offline.json
 		test "$(grep -c file_bytes offline.json)" = 1
-		dlm restore whole.backup --data restored -o json > restored.json
+		dlm restore whole.backup --data restored --now -o json > restored.json
 		mkdir piped
 		echo locks > piped/SITE # all that a server leaves that has never joined
-		dlm restore - --data piped < stream.backup
+		dlm restore - --data piped --now < stream.backup
 		test ! -e piped/SITE`)
 
 	var v datadir.RestoredView
@@ -87,10 +87,8 @@ func TestBackupWithAFormerToken(t *testing.T) {
 	t.Parallel()
 	j := &jwtTest{T: t, dir: t.TempDir(), issuer: issuer.New("https://issuer.test")}
 	j.run("dlm certs ca; dlm certs issue server --host a.example; dlm certs issue root")
-	file := func(name string) string { return filepath.Join(j.dir, "certs", name) }
 	serve := func(audience string) (stop func()) {
-		j.addr, stop = startServerOn(t, filepath.Join(j.dir, "data"), func(o *grpcserver.Options) {
-			o.TLS = &grpcserver.TLS{Cert: file("server.crt"), Key: file("server.key"), ClientCA: file("ca.crt")}
+		j.addr, stop = startSecuredServerOn(t, filepath.Join(j.dir, "data"), filepath.Join(j.dir, "certs"), "root", func(o *grpcserver.Options) {
 			o.OIDC = grpcserver.OIDC{
 				Audience: audience, Transport: j.issuer, Issuers: []grpcserver.OIDCIssuer{{Name: "ci", URL: j.issuer.URL}},
 			}
@@ -130,15 +128,19 @@ func TestRestoreRefusals(t *testing.T) {
 	}{
 		{"restore cut --check", 74, "corrupt at offset"},
 		{"restore changed --check", 74, "checksum is"},
-		{"restore changed --data new", 74, "checksum is"},
+		{"restore changed --data new --now", 74, "checksum is"},
 		{"restore data/LOCK --check", 1, "not a dlm backup"},
-		{"restore b --data used", 1, "used is not empty: it contains thing"},
-		{"restore b --data data", 1, "in use"},
-		{"restore b --data half", 1, "remove the directory and restore again"},
+		{"restore b --data used --now", 1, "used is not empty: it contains thing"},
+		{"restore b --data data --now", 1, "in use"},
+		{"restore b --data half --now", 1, "remove the directory and restore again"},
 		{"restore b", 2, "--check"},
 		{"restore b --check --data new", 2, "--check"},
-		{"restore b --data new --token-floor 9007199254740993", 2, "float64"},
-		{"restore b --data new --token-floor -1", 2, "invalid"},
+		{"restore b --data new --now --token-floor 9007199254740993", 2, "float64"},
+		{"restore b --data new --now --token-floor -1", 2, "invalid"},
+		{"restore b --data new", 2, "specify --wait or --now"},
+		{"restore b --data new --wait 1m --now", 2, "--wait cannot be combined with --now"},
+		{"restore b --data new --wait 0", 2, "--wait"},
+		{"restore b --check --wait 1m", 2, "cannot be combined with --check"},
 		{"restore missing --check", 1, "no such file"},
 		{"restore", 2, "missing backup argument"},
 		{"backup", 2, "missing file argument"},
@@ -146,7 +148,7 @@ func TestRestoreRefusals(t *testing.T) {
 		{"backup x --data data", 1, "in use"},
 		{"backup nowhere/x", 1, "directory nowhere does not exist"},
 		{"restore packed --check", 1, "packed is compressed; use 'gunzip < packed | dlm restore -"},
-		{"restore b --data disk", 0, "restored to"},
+		{"restore b --data disk --now", 0, "restored to"},
 	} {
 		code, out := shell(t, addr, dir, "dlm "+c.args+" < /dev/null 2>&1")
 		if code != c.code || !strings.Contains(out, c.want) {

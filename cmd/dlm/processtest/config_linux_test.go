@@ -4,8 +4,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"dlm/grpcserver"
 )
 
 // The cluster prod has TLS, and dev has none. The file's default is prod.
@@ -17,9 +15,7 @@ func TestConfigurationFile(t *testing.T) {
 		t.Fatalf("exit code %d:\n%s", code, out)
 	}
 	in := func(name string) string { return filepath.Join(dir, "certs", name) }
-	prod, _ := startServerOn(t, t.TempDir(), func(o *grpcserver.Options) {
-		o.TLS = &grpcserver.TLS{Cert: in("server.crt"), Key: in("server.key"), ClientCA: in("ca.crt")}
-	})
+	prod, _ := startSecuredServerOn(t, t.TempDir(), filepath.Join(dir, "certs"), "alice")
 	dev, _ := startServer(t)
 	prelude := "set -e; prod=" + prod + " dev=" + dev + `
 unset DLM_SERVER

@@ -70,7 +70,7 @@ func TestOwnerReadsExactlyItsLock(t *testing.T) {
 	wantOutput(t, addr, `set -e
 		dlm rights token admin --file admin; dlm rights token cron --file cron
 		printf 'admin operate\nadmin acquire *\ncron acquire nightly\n' >rights
-		export DLM_TOKEN_FILE=admin; dlm rights set rights --keep-tokens --yes
+		dlm rights set rights --keep-tokens --yes; export DLM_TOKEN_FILE=admin
 		dlm lock nightly-payroll -- true; dlm acquire nightly-payroll --ttl 5m >/dev/null
 		export DLM_TOKEN_FILE=cron; dlm lock nightly -- true
 		names() { dlm "$1" nightly -o json >json || echo "exit $?"; grep '"lock"' json | tr -d ' \n'; }

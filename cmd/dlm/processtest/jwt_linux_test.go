@@ -24,9 +24,7 @@ func newJWTTest(t *testing.T) *jwtTest {
 	t.Parallel()
 	j := &jwtTest{T: t, dir: t.TempDir(), issuer: issuer.New("https://issuer.test")}
 	j.run("dlm certs ca; dlm certs issue server --host a.example; dlm certs issue root")
-	file := func(name string) string { return filepath.Join(j.dir, "certs", name) }
-	j.addr, _ = startServerOn(t, t.TempDir(), func(o *grpcserver.Options) {
-		o.TLS = &grpcserver.TLS{Cert: file("server.crt"), Key: file("server.key"), ClientCA: file("ca.crt")}
+	j.addr, _ = startSecuredServerOn(t, t.TempDir(), filepath.Join(j.dir, "certs"), "root", func(o *grpcserver.Options) {
 		o.Date = func() time.Time { return time.Now().Add(time.Duration(j.ahead.Load())) }
 		o.OIDC = grpcserver.OIDC{
 			Audience: "dlm", Transport: j.issuer, Issuers: []grpcserver.OIDCIssuer{{Name: "ci", URL: j.issuer.URL}},

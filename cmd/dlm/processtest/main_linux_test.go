@@ -16,16 +16,21 @@ import (
 	"testing"
 	"time"
 
+	"dlm/client"
 	"dlm/cmd/dlm/internal/config"
 	"dlm/cmd/dlm/internal/program"
 	"dlm/cmd/dlm/internal/supervise"
 	"dlm/grpcserver"
 	"dlm/test/kit/children"
 	"dlm/test/kit/ports"
+	"dlm/test/kit/rig"
 )
 
 // asDLM makes the test binary behave as dlm.
 const asDLM = "DLM_TEST_AS_DLM"
+
+// defaultTimeout makes that dlm run without an explicit --connect-timeout.
+const defaultTimeout = "PROCESSTEST_DEFAULT_TIMEOUT"
 
 // version is what that dlm reports.
 const version = "unknown"
@@ -49,7 +54,7 @@ func TestMain(m *testing.M) {
 	}
 	if os.Getenv(asDLM) != "" {
 		args := os.Args[1:]
-		if len(args) > 0 && args[0] != supervise.WatchdogVerb {
+		if len(args) > 0 && args[0] != supervise.WatchdogVerb && os.Getenv(defaultTimeout) == "" {
 			args = append([]string{"--connect-timeout", "1m"}, args...) // a machine may be slow
 		}
 		extendTimeouts()
@@ -151,6 +156,37 @@ func startServer(t *testing.T) (addr string, stop func()) {
 // startServerOn starts a server on a data directory. It takes a snapshot after every 64 KiB of log.
 func startServerOn(t *testing.T, dir string, change ...func(*grpcserver.Options)) (addr string, stop func()) {
 	t.Helper()
+	return startServerWithin(t.Context(), t, dir, change...)
+}
+
+// startSecuredServerOn is startServerOn with TLS. The operator, whose files are in certs too, bootstraps it.
+func startSecuredServerOn(t *testing.T, dir, certs, operator string, change ...func(*grpcserver.Options)) (addr string, stop func()) {
+	t.Helper()
+	ctx, giveUp := context.WithCancelCause(t.Context())
+	defer giveUp(nil)
+	var bootstrap sync.WaitGroup
+	defer bootstrap.Wait()
+	own := filepath.Join(certs, operator)
+	return startServerWithin(ctx, t, dir, append(change, func(o *grpcserver.Options) {
+		o.TLS = serverTLS(certs)
+		address := o.Listener.Addr().String()
+		bootstrap.Go(func() {
+			if err := rig.Bootstrap(ctx, address, client.WithTLS(filepath.Join(certs, "ca.crt"), own+".crt", own+".key")); err != nil {
+				giveUp(err)
+			}
+		})
+	})...)
+}
+
+// serverTLS names the files that 'dlm certs' has put into a directory.
+func serverTLS(certs string) *grpcserver.TLS {
+	file := func(name string) string { return filepath.Join(certs, name) }
+	return &grpcserver.TLS{Cert: file("server.crt"), Key: file("server.key"), ClientCA: file("ca.crt")}
+}
+
+// startServerWithin is startServerOn with a context for the start.
+func startServerWithin(ctx context.Context, t *testing.T, dir string, change ...func(*grpcserver.Options)) (addr string, stop func()) {
+	t.Helper()
 	ln, err := ports.Listen()
 	if err != nil {
 		t.Fatal(err)
@@ -159,7 +195,7 @@ func startServerOn(t *testing.T, dir string, change ...func(*grpcserver.Options)
 	for _, f := range change {
 		f(&o)
 	}
-	srv, err := grpcserver.Open(o)
+	srv, err := grpcserver.OpenContext(ctx, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,8 +254,13 @@ func (p *process) text() string { return p.out.String() }
 
 func start(t *testing.T, addr string, args ...string) *process {
 	t.Helper()
+	return startWith(t, environment(addr), args...)
+}
+
+func startWith(t *testing.T, env []string, args ...string) *process {
+	t.Helper()
 	p := &process{Cmd: exec.Command(os.Args[0], args...), t: t}
-	p.Dir, p.Env = t.TempDir(), environment(addr, asDLM+"=1")
+	p.Dir, p.Env = t.TempDir(), append(env, asDLM+"=1")
 	p.Stdout, p.Stderr = &p.out, &p.out
 	p.WaitDelay = 3 * time.Second // a leftover process may keep the pipe open
 	if err := p.Start(); err != nil {

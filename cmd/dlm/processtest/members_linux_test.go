@@ -3,6 +3,7 @@ package processtest
 import (
 	"encoding/json"
 	"errors"
+	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -24,8 +25,14 @@ func startMember(t *testing.T, join ...string) (addr string, stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr = ln.Addr().String()
-	dir := t.TempDir()
+	return ln.Addr().String(), startMemberOn(t, ln, t.TempDir(), join...)
+}
+
+// startMemberOn is startMember with a given listener and directory.
+func startMemberOn(t *testing.T, ln net.Listener, dir string, join ...string) (stop func()) {
+	t.Helper()
+	addr := ln.Addr().String()
+	var err error
 	var mu sync.Mutex
 	var now *grpcserver.Server
 	stopped := false
@@ -68,7 +75,7 @@ func startMember(t *testing.T, join ...string) (addr string, stop func()) {
 		<-ended
 	}
 	t.Cleanup(stop)
-	return addr, stop
+	return stop
 }
 
 // An operator lists the members, transfers leadership, and replaces and removes members by address or

@@ -34,15 +34,15 @@ func TestOfflineCommandsAsRoot(t *testing.T) {
 		dlm debug wal service/data; owned service
 		rm service/data/LOCK
 		exits 1 dlm members recover service/data; owned service
-		dlm restore a.backup --data service/new/data; owned service
-		install -d -o 4242 -g 4243 empty; dlm restore a.backup --data empty; owned empty
+		dlm restore a.backup --data service/new/data --now; owned service
+		install -d -o 4242 -g 4243 empty; dlm restore a.backup --data empty --now; owned empty
 
 		# A volume of root's, which the service writes to through its group.
 		chown 0 service/data; rm service/data/LOCK
 		dlm backup b.backup --data service/data; owned service/data/*
 
-		dlm restore a.backup --data ours; rootOwned ours
-		install -d -o 4242 -m 1777 public; dlm restore a.backup --data public/data; rootOwned public/data
+		dlm restore a.backup --data ours --now; rootOwned ours
+		install -d -o 4242 -m 1777 public; dlm restore a.backup --data public/data --now; rootOwned public/data
 
 		dlm certs ca --dir ca; dlm certs issue one --dir ca
 		chown 4242:4243 ca/one.*; chmod 640 ca/one.key
@@ -95,8 +95,8 @@ func TestSetAside(t *testing.T) {
 		exits 1 dlm members set-aside data; test -d data`)
 	stop()
 	mustRun(t, addr, dir, `
-		dlm members set-aside data/; dlm members set-aside data; dlm restore b --data data
-		dlm members set-aside data; dlm restore b --data data
+		dlm members set-aside data/; dlm members set-aside data; dlm restore b --data data --now
+		dlm members set-aside data; dlm restore b --data data --now
 		dlm backup - --data data.former-1 | grep -a kept > /dev/null
 
 		mkdir data.former data.new; touch data.former/first data.new/interrupted

@@ -54,10 +54,12 @@ func TestDryRunWarns(t *testing.T) {
 		}
 		try 2 ''
 		try 76 'admin operate' --yes
-		dlm rights token admin --file token; dlm rights token admin --file second; export DLM_TOKEN_FILE=token
+		dlm rights token admin --file token; dlm rights token admin --file second
 		try 2 'admin operate' --keep-tokens
 		try 76 'alice operate' --keep-tokens --yes
 		try 0 'admin operate' --keep-tokens --yes
+		export DLM_TOKEN_FILE=token
+		try 76 'alice operate' --keep-tokens --yes
 		try 2 'admin operate'
 		without() { dlm rights | grep -v "$(tr -d '\n' <$1 | sha256sum | cut -c-64)"; }
 		try 76 "$(without token)"
@@ -70,9 +72,9 @@ func TestRightsSetRefusesHiddenAccess(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServer(t)
 	wantOutput(t, addr, `set -ex
-		dlm rights token admin --file token; export DLM_TOKEN_FILE=token
+		dlm rights token admin --file token
 		printf '%s\n' 'admin operate' '`+acl.Everybody+`' '* quota locks=9' >first
-		dlm rights set first --keep-tokens --yes
+		dlm rights set first --keep-tokens --yes; export DLM_TOKEN_FILE=token
 		dlm rights token guest --expires 1h --file guest
 		edit() { dlm rights | sed "$1" | dlm rights set - "${@:2}"; }
 
@@ -105,7 +107,7 @@ func TestBackupOfAStoppedMember(t *testing.T) {
 	stopSecond()
 	stopThird()
 	restored := t.TempDir()
-	wantOutput(t, "", "set -e; dlm backup b --data "+dir+"; dlm restore b --data "+restored,
+	wantOutput(t, "", "set -e; dlm backup b --data "+dir+"; dlm restore b --now --data "+restored,
 		"may lack the latest writes", "revoked after the backup")
 	addr, _ = startServerOn(t, restored)
 	wantOutput(t, addr, "dlm cat file", "kept")

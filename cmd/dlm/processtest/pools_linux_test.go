@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"dlm/grpcserver"
 )
 
 // withPool starts a script: it defines a pool of four slots, and functions to use it.
@@ -143,10 +142,7 @@ func TestPoolsOfATeam(t *testing.T) {
 	if code, out := shell(t, "", dir, issue); code != 0 {
 		t.Fatal(out)
 	}
-	file := func(name string) string { return filepath.Join(dir, "certs", name) }
-	addr, _ := startServerOn(t, t.TempDir(), func(o *grpcserver.Options) {
-		o.TLS = &grpcserver.TLS{Cert: file("server.crt"), Key: file("server.key"), ClientCA: file("ca.crt")}
-	})
+	addr, _ := startSecuredServerOn(t, t.TempDir(), filepath.Join(dir, "certs"), "alice")
 	code, out := shell(t, addr, dir, `set -e
 		as() { export DLM_CA=certs/ca.crt DLM_CERT=certs/$1.crt DLM_KEY=certs/$1.key; }
 		as alice

@@ -28,7 +28,7 @@ func TestReadableLocks(t *testing.T) {
 for name in billing/run db db2 deploy/web zone; do dlm acquire $name --ttl 5m; done
 for who in root team; do dlm rights token $who --file $who.token; done
 printf 'root operate\nroot acquire,read *\nteam read db deploy/*\n' >rights
-dlm --token-file root.token rights set rights --keep-tokens --yes`
+dlm rights set rights --keep-tokens --yes`
 	const locks, names = "dlm --token-file team.token locks ", " | cut -d' ' -f1; echo end"
 	// Each of two jobs holds one lock, and has a nested command that waits for the other.
 	const searchCycle = `export DLM_TOKEN_FILE=root.token

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"dlm/grpcserver"
-	"dlm/test/kit/ports"
 )
 
 // The steps follow docs/security.md, and check the errors that unauthorized clients get.
@@ -20,25 +19,11 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 	if code, out := shell(t, "", dir, made); code != 0 {
 		t.Fatalf("exit code %d:\n%s", code, out)
 	}
-	certs := filepath.Join(dir, "certs")
-	ln, err := ports.Listen()
-	if err != nil {
-		t.Fatal(err)
-	}
-	srv, err := grpcserver.Open(grpcserver.Options{Listener: ln, Dir: t.TempDir(), TLS: &grpcserver.TLS{
-		Cert: filepath.Join(certs, "server.crt"), Key: filepath.Join(certs, "server.key"), ClientCA: filepath.Join(certs, "ca.crt"),
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	served := make(chan error, 1)
-	go func() { served <- srv.Serve() }()
-	defer func() {
-		srv.Stop()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
-	}()
+	// A cluster that is older than its TLS has no permissions.
+	data := t.TempDir()
+	_, stop := startServerOn(t, data)
+	stop()
+	addr, _ := startServerOn(t, data, func(o *grpcserver.Options) { o.TLS = serverTLS(filepath.Join(dir, "certs")) })
 	as := func(who string) string {
 		return "export DLM_CA=certs/ca.crt DLM_CERT=certs/" + who + ".crt DLM_KEY=certs/" + who + ".key\n"
 	}
@@ -103,7 +88,7 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 		{"revoking needs no right to read", as("carol") + "dlm revoke job/1 --all", 0, "revoked job/1"},
 		{"nor does renewing under dlm lock", as("bob") + "dlm lock job/2 -- sh -c '(" + as("alice") + "dlm rights | grep -v ^bob >rights; dlm rights set rights) && dlm renew -o json'", 0, `"lock": "job/2"`},
 	} {
-		code, out := shell(t, ln.Addr().String(), dir, step.script)
+		code, out := shell(t, addr, dir, step.script)
 		if code != step.code || !strings.Contains(out, step.says) {
 			t.Fatalf("%s: exit code %d, want %d and %q:\n%s", step.what, code, step.code, step.says, out)
 		}

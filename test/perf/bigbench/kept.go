@@ -71,7 +71,7 @@ func (s *settings) backups(data string, n int) (got []figure, err error) {
 		}
 		restored := filepath.Join(filepath.Dir(data), "restored")
 		began := time.Now()
-		cmd := exec.Command(filepath.Join(filepath.Dir(s.server), "dlm"), "restore", "-", "--data", restored)
+		cmd := exec.Command(filepath.Join(filepath.Dir(s.server), "dlm"), "restore", "-", "--data", restored, "--now")
 		cmd.Stdin = &copied
 		if said, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("dlm restore: %w: %s", err, said)

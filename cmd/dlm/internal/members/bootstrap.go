@@ -21,9 +21,10 @@ func newMembersBootstrap(g *cli.Globals) *cobra.Command {
 		Use:     "bootstrap",
 		Aliases: []string{"found"},
 		Short:   "Create a new cluster from servers with empty data directories",
-		Long: `Creates a cluster from one or more servers with empty data directories. A server with --join, TLS,
---advertise or a peer secret never does that by itself, because it may be a member that has lost its
-disk. So run this command once, and not at every start.
+		Long: `Creates a cluster from one or more servers with empty data directories.
+
+A server with --join, TLS, --advertise or a peer secret never does that by itself, because it may be a
+member that has lost its disk. So run this command once, and not at every start.
 
 Under TLS, the name in your certificate becomes the cluster's only operator. Other certificates and access
 tokens may lock, append, revoke and manage pools. 'dlm rights' shows these permissions.

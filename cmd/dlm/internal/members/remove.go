@@ -19,9 +19,10 @@ func newMembersRemove(g *cli.Globals) *cobra.Command {
 		Use:   "remove MEMBER",
 		Short: "Remove a member from the cluster",
 		Long: `Removes a member, given by its ID, name or address, and returns when it has left. The removed
-server exits, or stays idle if it has --rejoin. Its data directory is fenced.
+server exits, or stays idle if it has --rejoin.
 
-The server can join again as a new member, if it is started with an empty directory or with --rejoin.
+Its data directory is fenced. The server can join again as a new member, if it is started with an empty
+directory or with --rejoin.
 
 A removal that would lose quorum is refused and changes nothing. A member that is still reachable
 must be given by its ID, because it may have taken over the name or address of the member that you
