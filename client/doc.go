@@ -25,14 +25,15 @@
 //     in one session queue behind each other, unless they all ask for a shared hold.
 //  2. A call blocks until it completes, its context is done or, for a method of a Session or a
 //     Lock, the session is lost. Until then, the client retries after lost packets, broken
-//     connections and server restarts. Set a deadline to bound the wait.
+//     connections and server restarts. Set a deadline to bound the wait. A try, or an acquire with
+//     [Wait], fails with [ErrUnavailable] 5 s after its time.
 //  3. A Lock call that fails leaves nothing behind. The client cancels its place in the queue, and
 //     releases the lock if the grant arrives too late.
 //  4. While [Lock.Held] returns true, or [Lock.Context] is not done, no other client is told that
 //     it holds a conflicting lock. Both end before the server can expire the lease, even if the
 //     network is down, provided that clock rates stay within the cluster's drift bound. A process
 //     can still be paused between checking and acting; only the fencing token protects against that.
-//  5. The client never reacquires a lost lock. Lock it again.
+//  5. The client never reacquires a lost lock. Unlock it when the work has stopped, and lock it again.
 //  6. Use [errors.Is] with this package's Err variables to tell errors apart. A request that fails
 //     with a deadline or a closed client may still have taken effect.
 //  7. [Client.Close] stops all goroutines. It briefly tries to close open sessions; if that

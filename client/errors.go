@@ -54,7 +54,8 @@ var (
 	// ErrNotExclusive means that the operation requires an exclusive hold.
 	ErrNotExclusive = engine.ErrNotExclusive
 
-	// ErrUnavailable means that no server responded. If a call's context ends while the client is
+	// ErrUnavailable means that no server responded, or that the cluster refused the request for now. It
+	// ends a try or a [Wait] 5 s after its time. If a call's context ends while the client is
 	// disconnected, the error matches both this and the context's error.
 	ErrUnavailable = engine.ErrUnavailable
 	// ErrDeadline means that the context's deadline passed. The error also matches
@@ -106,10 +107,14 @@ func (c *Client) callError(ctx context.Context, what fmt.Stringer, err error) er
 		err = cause
 	case errors.Is(err, engine.ErrDeadline):
 		err = fmt.Errorf("%w: %w", awaitDeadline(ctx), err)
-	default:
+	case !errors.Is(err, engine.ErrWaitUnanswered):
 		return fmt.Errorf("client: %s: %w", what, err)
 	}
-	if why := c.connErr.Load(); why != nil && !errors.Is(err, ErrUnavailable) {
+	switch why := c.connErr.Load(); {
+	case why == nil:
+	case errors.Is(err, engine.ErrWaitUnanswered):
+		return fmt.Errorf("client: %s: %w (%w)", what, err, *why)
+	case !errors.Is(err, ErrUnavailable):
 		return fmt.Errorf("client: %s: %w (%w: %w)", what, err, ErrUnavailable, *why)
 	}
 	return fmt.Errorf("client: %s: %w", what, err)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client/engine"
 )
 
@@ -31,7 +32,7 @@ func (c *Client) Lead(
 
 // Lock is [Session.Lock] in the client's own [Client.Session].
 func (c *Client) Lock(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
-	return acquireManaged(ctx, c, opts, func(s *Session, opts []LockOption) (*Lock, error) {
+	return acquireManaged(ctx, c, opts, func(ctx context.Context, s *Session, opts []LockOption) (*Lock, error) {
 		return s.Lock(ctx, name, opts...)
 	})
 }
@@ -43,7 +44,7 @@ func (c *Client) TryLock(ctx context.Context, name string, opts ...LockOption) (
 
 // LockAll is [Session.LockAll] in the client's own [Client.Session].
 func (c *Client) LockAll(ctx context.Context, names []string, opts ...LockOption) ([]*Lock, error) {
-	return acquireManaged(ctx, c, opts, func(s *Session, opts []LockOption) ([]*Lock, error) {
+	return acquireManaged(ctx, c, opts, func(ctx context.Context, s *Session, opts []LockOption) ([]*Lock, error) {
 		return s.LockAll(ctx, names, opts...)
 	})
 }
@@ -54,22 +55,34 @@ func (c *Client) LockAll(ctx context.Context, names []string, opts ...LockOption
 //
 // The locks of a session that has ended are lost, and are never reacquired. A call that still waits
 // for a lock queues again in the next session, unless an operator revoked its session. So it waits
-// through an outage of any length, until its context is done.
+// through an outage of any length, until its context is done or its [Wait] is over.
 func (c *Client) Session(ctx context.Context) (*Session, error) {
 	attempt := c.managed.current(c)
 	if !attempt.finished() {
 		select {
 		case <-attempt.done:
 		case <-ctx.Done():
-			return nil, c.callError(ctx, &request{what: describe("open session")}, engine.ErrAbandoned)
+			return nil, c.openError(ctx)
 		}
 	}
 	return attempt.session, attempt.err
 }
 
+// openError is the error of a caller whose context has ended before the session was opened.
+func (c *Client) openError(ctx context.Context) error {
+	why := engine.ErrAbandoned
+	c.onLoop(func(l *loop, _ time.Duration) {
+		if refusal := l.engine.OpenRefusal(); refusal != nil {
+			why = fmt.Errorf("%w; last refused: %w", why, refusal)
+		}
+	})
+	return c.callError(ctx, &request{what: describe("open session")}, why)
+}
+
 // acquireManaged repeats an acquire in each new session of the client, until one has a result.
 func acquireManaged[T any](
-	ctx context.Context, c *Client, opts []LockOption, acquire func(*Session, []LockOption) (T, error),
+	ctx context.Context, c *Client, opts []LockOption,
+	acquire func(context.Context, *Session, []LockOption) (T, error),
 ) (T, error) {
 	var none T
 	o, err := newLockOptions("", opts)
@@ -77,22 +90,53 @@ func acquireManaged[T any](
 		return none, err
 	}
 	began := time.Now()
+	if attempt := c.managed.current(c); attempt.finished() && attempt.err == nil {
+		// The engine limits a wait within one session, so the usual call needs no timer.
+		got, err := acquire(ctx, attempt.session, opts)
+		if !attempt.session.isOutlivedBy(err) {
+			return got, err
+		}
+	}
+	ctx, stop := c.managed.limitWait(ctx, began, o.acquire)
+	defer stop()
 	for {
 		s, err := c.Session(ctx)
 		if err != nil {
 			return none, err
 		}
-		got, err := acquire(s, waitingSince(began, o.acquire, opts))
-		sessionEnded := errors.Is(err, ErrLost) && s.ctx.Err() != nil
-		if !sessionEnded || errors.Is(err, ErrRevoked) {
+		got, err := acquire(ctx, s, waitingSince(began, o.acquire, opts))
+		if !s.isOutlivedBy(err) {
 			return got, err
 		}
 	}
 }
 
+// isOutlivedBy reports whether an acquire that has failed with err goes on in the client's next session.
+func (s *Session) isOutlivedBy(err error) bool {
+	return errors.Is(err, ErrLost) && s.ctx.Err() != nil && !errors.Is(err, ErrRevoked)
+}
+
+// limitWait returns a context that ends with the grace of an acquire's Wait, if it has one.
+func (m *managedSession) limitWait(
+	ctx context.Context, began time.Time, a *dlmv1.Acquire,
+) (_ context.Context, stop func()) {
+	if a.WaitNanos == nil || m.waitGrace == 0 {
+		return ctx, func() {}
+	}
+	end := began.Add(time.Duration(a.GetWaitNanos())).Add(m.waitGrace)
+	// With a deadline instead, the error would match context.DeadlineExceeded.
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(time.Until(end), func() { cancel(engine.ErrWaitUnanswered) })
+	return ctx, func() {
+		timer.Stop()
+		cancel(nil)
+	}
+}
+
 // managedSession is the session that a client opens and replaces by itself.
 type managedSession struct {
-	opts []SessionOption
+	opts      []SessionOption
+	waitGrace time.Duration
 
 	mu     sync.Mutex
 	latest *openAttempt // nil before the first use

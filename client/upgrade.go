@@ -21,8 +21,8 @@ import (
 // It should unlock, lock again, and reread the protected data, which may have changed by then.
 //
 // After an error the hold is unchanged, unless [Lock.Err] reports that it was lost. There is one
-// exception: if ctx ended the call, the upgrade may still complete. [Lock.Shared] reports whether
-// it did, and [Lock.Downgrade] undoes it.
+// exception: after the end of ctx or [ErrUnavailable], the upgrade may still complete. [Lock.Shared]
+// reports whether it did, and [Lock.Downgrade] undoes it.
 func (lk *Lock) Upgrade(ctx context.Context, opts ...LockOption) error {
 	if !lk.Shared() {
 		return lk.Err()

@@ -32,25 +32,24 @@ func (e *Engine) Abandon(now time.Duration, id Call) {
 // undo reverses the successful completion e.done[i] if it opened a session or acquired locks.
 func (e *Engine) undo(i int) {
 	d := e.done[i]
-	s := e.liveSession(d.Session)
-	if s == nil {
-		return
-	}
+	s := e.sessions[d.Session]
 	switch {
-	case d.opened:
+	case s == nil:
+		return
+	case d.opened && s.err == nil:
 		s.close(lossError(ErrSessionClosed, "abandoned"), nil)
 	case !d.locked:
 		return
 	case len(d.Answer.GetHolds()) > 1:
 		for _, granted := range d.Answer.GetHolds() {
-			if h := s.holds[granted.GetToken()]; h != nil {
+			if h := s.usedHold(granted.GetToken()); h != nil {
 				s.dropUser(h)
 			}
 		}
 	default:
-		h := s.holds[max(d.Answer.GetToken(), d.Again)] // one of the two is 0
+		h := s.usedHold(max(d.Answer.GetToken(), d.Again)) // one of the two is 0
 		if h == nil {
-			return // already lost
+			return // already lost and released
 		}
 		s.dropUser(h)
 	}
@@ -111,6 +110,7 @@ func (s *session) abandonSent(r *request) {
 // to have been granted. It is not sent again, but stays awaited until its outcome is known.
 func (s *session) abandonAcquire(r *request) {
 	r.call = nil
+	s.wakeLocksOf(r)
 	if r.state == stateDone {
 		return // a granted change, which the next Flush applies
 	}

@@ -26,6 +26,7 @@ func (e *Engine) Release(now time.Duration, session uint64, name string, token u
 	e.calls.add(c)
 	s := e.sessionFor(c)
 	if s == nil {
+		e.leaveRevokedSession(session, name, token)
 		return c.id
 	}
 	h := s.findHold(name, token)
@@ -39,6 +40,7 @@ func (e *Engine) Release(now time.Duration, session uint64, name string, token u
 		return c.id
 	}
 	e.barrier.addRelease(r)
+	s.wake(s.locks[name]) // see canFollowRelease
 	if h != nil {
 		h.inBackground = true
 		e.delayRelease(r, h)

@@ -26,6 +26,8 @@ type call struct {
 	kind        callKind
 	reentrant   bool   // see Engine.Reenter
 	staysLocal  bool   // it is not sent with Acquire.behind_own again
+	hasGrace    bool   // its deadline is the end of Config.WaitGrace
+	setsAside   bool   // see lockExtras.setAside
 	blockedBy   uint16 // the index in Acquire.also of the lock that last kept it waiting
 	session     uint64
 	refusedFor  uint64 // the token of the session's hold for which the server last refused it, or 0
@@ -95,6 +97,9 @@ func (e *Engine) complete(c *call, done Completion) {
 	e.calls.remove(c)
 	e.timers.disarm(&c.deadline)
 	e.timers.disarm(&c.waitTimeout)
+	if c.setsAside {
+		e.releaseSetAside(c)
+	}
 	done.Call = c.id
 	if done.Err != nil {
 		done.Err = e.explainEarlierName(done.Err)
@@ -107,6 +112,10 @@ func (e *Engine) complete(c *call, done Completion) {
 func (c *call) expire(e *Engine, now time.Duration, t *timer) {
 	if t == &c.waitTimeout {
 		e.onWaitTimeout(c)
+		return
+	}
+	if c.hasGrace {
+		e.abandon(c, ErrWaitUnanswered)
 		return
 	}
 	e.abandon(c, fmt.Errorf("%w after %v", ErrDeadline, now-c.started))

@@ -25,6 +25,9 @@ type Config struct {
 	// QueuedRetry is the interval at which an acquire or a watch that waits on the server is resent,
 	// in case its answer was lost. Default 5 s; simulated from 200 ms to 10 s.
 	QueuedRetry time.Duration
+	// WaitGrace is how long after the end of its wait timeout a Lock or an upgrade may stay unanswered,
+	// before it fails with ErrWaitUnanswered. By default there is no limit.
+	WaitGrace time.Duration
 	// FrameBytes is the approximate size limit of a frame. A single request may exceed it. Default
 	// 1 MiB.
 	FrameBytes int

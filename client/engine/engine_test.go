@@ -241,6 +241,10 @@ func TestRevoke(t *testing.T) {
 		}
 		b.must(b.e.Do(b.clock(), 0, sb, &dlmv1.Request{Op: &dlmv1.Request_Revoke{Revoke: &dlmv1.Revoke{Lock: "x"}}}))
 		start := w.now
+		for a.held(sa, "x", token) {
+			w.run(10 * time.Millisecond)
+		}
+		a.wait(a.e.Unlock(a.clock(), 0, sa, "x", token))
 		b.lock(sb, acquire("x"))
 		if took := w.now - start; took > 1100*time.Millisecond {
 			t.Errorf("lossy %v: the revoke was confirmed only after %v", lossy, took)
@@ -361,9 +365,11 @@ func TestSessionRevoked(t *testing.T) {
 	w := newWorld(t, 11)
 	a, b := w.client(Config{}, 1), w.client(Config{}, 1)
 	sa, sb := a.session(30*time.Second), b.session(30*time.Second)
-	a.lock(sa, acquire("x"))
+	token := a.lock(sa, acquire("x"))
 	pending := a.e.Lock(a.clock(), 0, sa, acquire("x"))
 	b.must(b.e.Do(b.clock(), 0, sb, &dlmv1.Request{Op: &dlmv1.Request_RevokeSession{RevokeSession: &dlmv1.RevokeSession{Session: sa, Why: "test"}}}))
+	w.run(time.Second)
+	a.wait(a.e.Unlock(a.clock(), 0, sa, "x", token))
 	start := w.now
 	b.lock(sb, acquire("x"))
 	if took := w.now - start; took > time.Second {

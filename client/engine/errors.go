@@ -51,6 +51,8 @@ var (
 	// ErrUnavailable means that no server accepted the request or that its answer cannot be
 	// obtained.
 	ErrUnavailable = route.ErrUnavailable
+	// ErrWaitUnanswered is the ErrUnavailable with which Config.WaitGrace ends a call.
+	ErrWaitUnanswered = fmt.Errorf("%w: the time to wait for the lock is over", ErrUnavailable)
 	// ErrDeadline means that the call's deadline passed. The request may have taken effect.
 	ErrDeadline = errors.New("deadline exceeded")
 	// ErrAbandoned means that the caller abandoned the call.

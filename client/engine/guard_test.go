@@ -33,11 +33,20 @@ func endAmongGuards(w *world) {
 		token := c.lock(session, acquire(lock))
 		waiters[lock] = rival.e.Lock(rival.clock(), 0, rivalSession, acquire(lock))
 		guards[lock] = w.rng.IntN(3)
+		unlockIfIdle := func() {
+			if guards[lock] == 0 {
+				c.e.Unlock(c.clock(), 0, session, lock, token)
+			}
+		}
+		if guards[lock] == 0 {
+			steps = append(steps, unlockIfIdle)
+		}
 		for range guards[lock] {
 			end := c.e.Guard(session, token)
 			steps = append(steps, func() {
 				guards[lock]--
 				end(c.clock())
+				unlockIfIdle()
 			})
 		}
 		if w.rng.IntN(3) == 0 {

@@ -66,6 +66,14 @@ func (e *Engine) limitOpens(r *request) {
 	}
 }
 
+// OpenRefusal returns why the server refuses new sessions, or nil if it has not done so lately.
+func (e *Engine) OpenRefusal() error {
+	if e.opens.limit == 0 {
+		return nil
+	}
+	return e.opens.refusal
+}
+
 // onOpened raises the limit after a success.
 func (l *openLimit) onOpened() {
 	if l.limit > 0 && l.queue.len() > 0 {

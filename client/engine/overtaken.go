@@ -12,7 +12,7 @@ import (
 
 // markOvertakable marks the unanswered acquires of a lock, before another request for it begins.
 func (l *lock) markOvertakable() {
-	for _, acq := range l.acquisitions() {
+	for acq := range l.eachAcquisition {
 		if acq.acquiring != nil {
 			acq.acquiring.overtakable = true
 		}

@@ -88,7 +88,6 @@ func TestOthersKeepTheHold(t *testing.T) {
 func TestLastUserConfirmsRevoke(t *testing.T) {
 	s := newScript(t, Config{})
 	session := s.open()
-	s.e.sessions[session].confirmByHand = true
 	s.lock(session, "a", 5)
 	s.done(s.e.Reenter(s.now, 0, session, acquire("a")))
 	s.receive(&dlmv1.ServerFrame{Notices: []*dlmv1.Notice{{

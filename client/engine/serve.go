@@ -5,8 +5,14 @@ import (
 	"time"
 )
 
-// Each Flush tries the first call of every local queue. So the code that frees a lock, makes room or
-// learns of an upgrade need not know which calls that unblocks. Locks without a queue cost nothing.
+// A Flush sends the calls of the local queues. It visits only those that may have moved, so that waiting
+// calls cost the others nothing. A queue whose first call has to wait is visited again:
+//
+//   - when it is woken, by a change of its calls or of its lock's acquisitions;
+//   - when the session has room again, if it had none: the queue is parked until its turn comes;
+//   - in every Flush, while that call awaits the end of a hold that the engine may not know.
+//
+// Overlooked checks that this misses nothing.
 
 // localQueue is an entry of Engine.queues.
 type localQueue struct {
@@ -14,60 +20,137 @@ type localQueue struct {
 	lock    *lock
 }
 
-// serveQueues sends every queued call that can be sent.
-func (e *Engine) serveQueues(now time.Duration) {
-	for e.serveEachQueue(now) {
+// room names one of a session's two bounds on acquires that wait with its own (behind.go).
+type room int
+
+const (
+	roomBehind room = iota
+	roomBeside
+	rooms
+)
+
+func (s *session) has(r room) bool {
+	if r == roomBehind {
+		return s.roomBehindOwn()
 	}
-	e.queuesServed = true
+	return s.roomBesideOwn()
 }
 
-// serveEachQueue visits each queue once, and reports whether that may have unblocked an earlier one.
-// A queue that has sent a call moves to the end, so that locks take turns at the session's room.
-func (e *Engine) serveEachQueue(now time.Duration) (again bool) {
-	listed, kept := len(e.queues), 0
-	for _, q := range e.queues[:listed] {
-		s, l := q.session, q.lock
+// parkedQueues are the locks whose queues wait for one kind of room.
+type parkedQueues struct {
+	locks     []*lock // the one that has waited longest first; some have no queue any more
+	compactAt int     // the length at which those are removed
+}
+
+// wake makes the next Flush visit the queue of a lock, which may be nil.
+func (s *session) wake(l *lock) {
+	if l != nil && len(l.queue) > 0 && !l.listed {
+		l.listed = true
+		s.e.queues = append(s.e.queues, localQueue{s, l})
+	}
+}
+
+func (s *session) wakeLocksOf(acquire *request) {
+	for _, acq := range acquire.allAcquisitions() {
+		s.wake(acq.lock)
+	}
+}
+
+// serveQueues sends every queued call that can be sent. Parked queues go first, so that locks take turns
+// at a session's room.
+func (e *Engine) serveQueues(now time.Duration) {
+	for _, s := range e.crowded {
+		s.serveParked(now)
+	}
+	var polled []localQueue
+	for i := 0; i < len(e.queues); i++ { // a call for several locks wakes further queues
+		s, l := e.queues[i].session, e.queues[i].lock
 		if s.err != nil {
 			continue // its calls have failed
 		}
-		sent, multiLock := s.serveQueue(now, l)
-		again = again || multiLock
-		switch {
-		case len(l.queue) == 0:
-			l.listed = false
-			s.deleteIfUnused(l)
-		case sent:
-			e.queues = append(e.queues, q)
-		default:
-			e.queues[kept] = q
-			kept++
+		s.serveQueue(now, l)
+		l.listed = false
+		if len(l.queue) > 0 && s.awaitsEndOfRefusingHold(l.queue[0]) {
+			polled = append(polled, e.queues[i])
 		}
 	}
-	e.queues = slices.Delete(e.queues, kept, listed)
-	return again
+	clear(e.queues)
+	e.queues = e.queues[:0]
+	for _, q := range polled {
+		q.session.wake(q.lock)
+	}
+	e.crowded = slices.DeleteFunc(e.crowded, func(s *session) bool {
+		s.crowded = s.err == nil && len(s.parked[roomBehind].locks)+len(s.parked[roomBeside].locks) > 0
+		return !s.crowded
+	})
+	e.queuesServed = true
 }
 
-// serveQueue sends a lock's queued calls in order, until one has to wait. It reports whether it has sent
-// any, and whether one of them has left other queues too.
-func (s *session) serveQueue(now time.Duration, l *lock) (sent, multiLock bool) {
+// serveParked gives a session's room to the queues that have waited longest.
+func (s *session) serveParked(now time.Duration) {
+	for r := range rooms {
+		p := &s.parked[r]
+		for s.err == nil && len(p.locks) > 0 && s.has(r) {
+			l := p.locks[0]
+			p.locks[0] = nil
+			p.locks = p.locks[1:]
+			l.parked[r] = false
+			s.serveQueue(now, l)
+			if len(l.queue) > 0 && s.awaitsEndOfRefusingHold(l.queue[0]) {
+				s.wake(l)
+			}
+		}
+	}
+}
+
+// serveQueue sends a lock's queued calls in order, until one has to wait.
+func (s *session) serveQueue(now time.Duration, l *lock) {
+	s.e.visits++
 	for len(l.queue) > 0 {
 		switch c := l.queue[0]; {
 		case isMultiLock(c.acquire) && s.canAcquireAll(c):
 			s.sendAcquireAll(now, c)
-			multiLock = true
 		case !isMultiLock(c.acquire) && s.canSend(l, c):
-			l.queue = slices.Delete(l.queue, 0, 1)
+			s.dequeue(l, c)
 			s.sendAcquire(now, l, c)
 		default:
-			return sent, multiLock
+			s.park(l)
+			return
 		}
-		sent = true
 	}
-	return sent, multiLock
+	s.deleteIfUnused(l)
+}
+
+// park makes a blocked queue wait for each kind of room that the session lacks.
+func (s *session) park(l *lock) {
+	for r := range rooms {
+		if s.has(r) || l.parked[r] {
+			continue
+		}
+		l.parked[r] = true
+		s.parked[r].add(r, l)
+		if !s.crowded {
+			s.crowded = true
+			s.e.crowded = append(s.e.crowded, s)
+		}
+	}
+}
+
+func (p *parkedQueues) add(r room, l *lock) {
+	if len(p.locks) >= p.compactAt { // without room, the locks of calls that have ended would pile up
+		p.locks = slices.DeleteFunc(p.locks, func(o *lock) bool {
+			o.parked[r] = len(o.queue) > 0
+			return !o.parked[r]
+		})
+		p.compactAt = max(64, 2*len(p.locks))
+	}
+	p.locks = append(p.locks, l)
 }
 
 // mayHaveCallsToServe reports whether an input since the last Flush may have unblocked a queued call.
-func (e *Engine) mayHaveCallsToServe() bool { return !e.queuesServed && len(e.queues) > 0 }
+func (e *Engine) mayHaveCallsToServe() bool {
+	return !e.queuesServed && len(e.queues)+len(e.crowded) > 0
+}
 
 // Overlooked returns a lock for which a call waits in the client although it could be sent. Directly
 // after a Flush there must be none. It is meant for tests, and examines every pending call.

@@ -105,6 +105,9 @@ func (s *session) remove(r *request) {
 	if r.behindOwn {
 		s.behindOwn--
 	}
+	if r.besideOwn {
+		s.besideOwn--
+	}
 	if !admitted {
 		s.waiting[r.class] = slices.DeleteFunc(s.waiting[r.class], func(o *request) bool { return o == r })
 		return

@@ -11,23 +11,16 @@ import (
 	"dlm/dlmtest"
 )
 
-// runNightly is the recipe for scheduled jobs in docs/client.md.
-func runNightly(ctx context.Context, c *client.Client, job func(context.Context) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	giveUp := time.AfterFunc(10*time.Second, cancel)
-	defer giveUp.Stop()
-	return c.Do(ctx, "nightly", func(ctx context.Context, _ *client.Lock) error {
-		if !giveUp.Stop() {
-			return context.Canceled // the grant came too late
-		}
-		return job(ctx)
-	}, client.Wait(0), client.AtLeast(time.Minute))
+type lockedJob = func(context.Context, *client.Lock) error
+
+// tick is the recipe for scheduled jobs in docs/client.md.
+func tick(ctx context.Context, c *client.Client, job lockedJob) error {
+	return c.Do(ctx, "nightly", job, client.Wait(0), client.AtLeast(time.Minute))
 }
 
 // lasting returns a job that takes some time, and fails if it is cancelled meanwhile.
-func lasting(d time.Duration) func(context.Context) error {
-	return func(ctx context.Context) error {
+func lasting(d time.Duration) lockedJob {
+	return func(ctx context.Context, _ *client.Lock) error {
 		time.Sleep(d)
 		return ctx.Err()
 	}
@@ -43,8 +36,8 @@ func wantError(t *testing.T, what string, got, want error) {
 func TestScheduledJobRunsOnceAndToItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := dlmtest.Start(t)
-		wantError(t, "the first machine", runNightly(t.Context(), server.Client(), lasting(30*time.Second)), nil)
-		wantError(t, "the second", runNightly(t.Context(), server.Client(), lasting(0)), client.ErrNotAcquired)
+		wantError(t, "the first machine", tick(t.Context(), server.Client(), lasting(30*time.Second)), nil)
+		wantError(t, "the second", tick(t.Context(), server.Client(), lasting(0)), client.ErrNotAcquired)
 	})
 }
 
@@ -53,8 +46,8 @@ func TestScheduledJobCanBeCancelled(t *testing.T) {
 		c := dlmtest.Start(t).Client()
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Minute, cancel)
-		wantError(t, "the cancelled run", runNightly(ctx, c, lasting(time.Hour)), context.Canceled)
-		wantError(t, "the next", runNightly(t.Context(), c, lasting(0)), nil)
+		wantError(t, "the cancelled run", tick(ctx, c, lasting(time.Hour)), context.Canceled)
+		wantError(t, "the next", tick(t.Context(), c, lasting(0)), nil)
 	})
 }
 
@@ -62,12 +55,9 @@ func TestScheduledJobDoesNotStartAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := dlmtest.Start(t)
 		c := server.Client()
-		wantError(t, "before the outage", runNightly(t.Context(), c, lasting(2*time.Minute)), nil)
+		wantError(t, "before the outage", tick(t.Context(), c, lasting(2*time.Minute)), nil)
 		server.Cut()
 		time.AfterFunc(time.Hour, func() { server.Mend() })
-		wantError(t, "in the outage", runNightly(t.Context(), c, lasting(0)), context.Canceled)
-
-		_, err := c.TryLock(t.Context(), "nightly")
-		wantError(t, "a try without a deadline, which outlasts the outage", err, nil)
+		wantError(t, "in the outage", tick(t.Context(), c, lasting(0)), client.ErrUnavailable)
 	})
 }

@@ -84,6 +84,7 @@ func (g *Globals) DialFor(session uint64) (*client.Client, error) {
 		client.WithLogger(slog.New(slog.NewTextHandler(stdio.Stderr, &slog.HandlerOptions{Level: level}))),
 		// This is the default clock. Passing it makes LeaseEnd exact, which supervise relies on.
 		client.WithClock(steady.Now),
+		client.WithWaitGrace(0), // --wait and --connect-timeout set the limits
 		client.WithFallbackTokens(g.fallbackTokens(session)...),
 	)...)
 	if errors.Is(err, client.ErrTokenFile) {

@@ -1,0 +1,65 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+// The server enforces the wait timeout of an acquire that it has. This file ends a limited wait
+// everywhere else: in the client's queues, and while no server answers.
+
+// waitEnd returns when the wait timeout of a call's acquire passes.
+func (c *call) waitEnd(a *dlmv1.Acquire) time.Duration {
+	return c.started + time.Duration(min(a.GetWaitNanos(), farAway/2))
+}
+
+// limitWait moves the deadline of a call with a limited wait to the end of Config.WaitGrace, unless it
+// is earlier.
+func (c *call) limitWait(e *Engine, a *dlmv1.Acquire, deadline time.Duration) {
+	if a.WaitNanos == nil || e.cfg.WaitGrace <= 0 {
+		return
+	}
+	if end := c.waitEnd(a) + min(e.cfg.WaitGrace, farAway/2); deadline == 0 || end < deadline {
+		c.hasGrace = true
+		e.timers.arm(&c.deadline, c, end)
+	}
+}
+
+// armWaitTimeout enforces a call's wait timeout, if it has one, while the call waits in the client.
+// Once the acquire is sent, the server enforces it.
+func (c *call) armWaitTimeout(e *Engine) {
+	if c.acquire.GetWaitNanos() > 0 {
+		e.timers.arm(&c.waitTimeout, c, c.waitEnd(c.acquire))
+	}
+}
+
+// onWaitTimeout ends a call whose wait timeout has passed before its acquire could be sent.
+func (e *Engine) onWaitTimeout(c *call) {
+	s := e.sessions[c.session]
+	if s == nil {
+		return
+	}
+	if c.hasGrace && !e.Linked() && !s.holdsAny(c.acquire) {
+		return // the lock may be free, so the call must not fail as if it were busy
+	}
+	why := &Error{Reason: dlmv1.Reason_REASON_WAIT_TIMEOUT}
+	if c.req == nil {
+		why.Detail = "queued behind other calls of the same session"
+		s.leaveQueue(c)
+	} else { // throttled
+		why.Detail = c.req.refusal.Detail
+		s.abandonAcquire(c.req)
+	}
+	e.complete(c, Completion{Session: c.session, Err: why})
+}
+
+// holdsAny reports whether the application may be using one of the locks of an acquire.
+func (s *session) holdsAny(a *dlmv1.Acquire) bool {
+	inUse := func(acq *acquisition) bool { return acq.held != nil || s.unconfirmed[acq.releasing] }
+	return slices.ContainsFunc(lockNames(a), func(name string) bool {
+		l := s.locks[name]
+		return l != nil && slices.ContainsFunc(l.acquisitions(), inUse)
+	})
+}
