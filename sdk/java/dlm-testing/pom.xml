@@ -32,13 +32,31 @@
   </dependencies>
 
   <build>
-    <!-- The tests share the client's timeout. -->
+    <!-- The tests share the client's timeout and its tests of losses. -->
     <testResources>
       <testResource>
         <directory>../dlm-client/src/test/resources</directory>
       </testResource>
     </testResources>
     <plugins>
+      <plugin>
+        <artifactId>maven-compiler-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>default-testCompile</id>
+            <configuration>
+              <compileSourceRoots>
+                <root>${project.basedir}/src/test/java</root>
+                <root>${project.basedir}/../dlm-client/src/test/java</root>
+              </compileSourceRoots>
+              <testIncludes>
+                <include>dlm/testing/*.java</include>
+                <include>dlm/client/LossRules.java</include>
+              </testIncludes>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
         <configuration>

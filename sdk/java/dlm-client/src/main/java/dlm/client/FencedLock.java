@@ -19,10 +19,15 @@ import java.util.concurrent.locks.Lock;
  * match the inner {@linkplain LockRequest#select selector}. Otherwise the thread takes further
  * slots.
  *
- * <p>A lost lock is never acquired again silently. Reentering it throws {@link LockLostException}
- * and does not count as an entry. The last {@link #unlock} releases it, and then throws that too.
- * Methods that acquire throw {@link UnavailableException} if no server answers. Conditions are not
- * supported.
+ * <p>A lost lock is never acquired again silently. The thread is told first: {@link
+ * #isHeldByCurrentThread} returns false, or a reentry throws {@link LockLostException} and does not
+ * count as an entry. The last {@link #unlock} releases the lock, and then throws that too. A thread
+ * that has been told need not unlock. When it locks one of the names again, all of its entries into
+ * the lost hold end, and it acquires anew. An {@code unlock} for such an entry throws {@link
+ * IllegalMonitorStateException}.
+ *
+ * <p>Methods that acquire throw {@link UnavailableException} if no server answers. Conditions are
+ * not supported.
  */
 public interface FencedLock extends Lock {
   /**
@@ -34,7 +39,10 @@ public interface FencedLock extends Lock {
    */
   Hold hold();
 
-  /** Returns whether the current thread has locked this lock, and has not lost it. */
+  /**
+   * Returns whether the current thread has locked this lock, and has not lost it. It releases
+   * nothing. To fail on a loss, call {@code hold().check()} instead.
+   */
   boolean isHeldByCurrentThread();
 
   /** Returns how many times the current thread has yet to unlock, even after a loss. */

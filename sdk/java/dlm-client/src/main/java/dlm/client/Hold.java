@@ -161,9 +161,11 @@ public interface Hold extends AutoCloseable {
 
   /**
    * Releases the lock. It waits up to 5 seconds for the cluster, also if the thread is interrupted,
-   * and then leaves the release to the background. Further releases do nothing.
+   * and then repeats the release in the background until it is answered or the client is closed.
+   * Further releases do nothing.
    *
-   * @throws LockLostException if the hold had been lost. It is released all the same.
+   * @throws LockLostException if the hold had been lost, even if only the answer to the release
+   *     shows that. It is released all the same.
    */
   @Override
   void close();

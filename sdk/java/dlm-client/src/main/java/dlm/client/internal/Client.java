@@ -13,18 +13,14 @@ import dlm.v1.Dlm.Acquire;
 import java.io.InputStream;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 
 /** The implementation of {@link Dlm}. */
 final class Client implements Dlm {
   final EventLoop loop;
   final boolean inMemory;
 
-  /** Has an entry only while a thread is inside a lock, so it needs no eviction. */
-  final Map<Thread, Map<ThreadLock.Key, ThreadLock.Ownership>> owners = new ConcurrentHashMap<>();
-
+  final Ownerships owners = new Ownerships();
   final ThreadHolds threadHolds = new ThreadHolds();
 
   private final Queries queries;

@@ -25,6 +25,9 @@ final class CountedHold {
   private final AtomicLong entries = new AtomicLong();
   private final AtomicLong cleanEntries = new AtomicLong();
 
+  /** Whether its thread has been told that it is lost. Only that thread uses this. */
+  private boolean reportedLost;
+
   CountedHold(Hold hold, boolean shared, Consumer<CountedHold> beforeRelease) {
     this.hold = hold;
     this.shared = shared;
@@ -33,6 +36,15 @@ final class CountedHold {
 
   void retain() {
     references.incrementAndGet();
+  }
+
+  /** Notes that its thread is being told of a loss, which may be that of another hold. */
+  void noteReport() {
+    reportedLost = !hold.isHeld();
+  }
+
+  boolean isReportedLost() {
+    return reportedLost;
   }
 
   void onEntry() {

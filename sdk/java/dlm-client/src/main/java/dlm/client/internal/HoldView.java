@@ -56,6 +56,22 @@ final class HoldView implements Hold {
     return new HoldView(names, sources);
   }
 
+  /** Notes that its thread is being told of a loss. */
+  void noteReport() {
+    for (CountedHold part : parts) {
+      part.noteReport();
+    }
+  }
+
+  boolean isReportedLost() {
+    for (CountedHold part : parts) {
+      if (part.isReportedLost()) {
+        return true;
+      }
+    }
+    return false;
+  }
+
   private Hold source(String lock) {
     return requireNonNull(sources.get(Arguments.oneOf(names, lock))).hold;
   }

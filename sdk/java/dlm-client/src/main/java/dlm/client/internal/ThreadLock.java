@@ -4,13 +4,13 @@ import static dlm.client.internal.engine.Nanos.FOREVER;
 
 import dlm.client.FencedLock;
 import dlm.client.Hold;
+import dlm.client.LockLostException;
 import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Mode;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -18,7 +18,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The implementation of {@link FencedLock}. Each thread waits in the cluster's queue, so the lock
@@ -34,10 +33,12 @@ final class ThreadLock implements FencedLock {
 
   /** Only its owner's thread uses it. */
   static final class Ownership {
+    final Key key;
     private final HoldView hold;
     private int entries = 1;
 
-    private Ownership(HoldView hold) {
+    private Ownership(Key key, HoldView hold) {
+      this.key = key;
       this.hold = hold;
     }
   }
@@ -51,14 +52,10 @@ final class ThreadLock implements FencedLock {
   private final Acquire acquire;
   private final Set<String> names;
   private final Key key;
-  private final Map<Thread, Map<Key, Ownership>> owners;
+  private final Ownerships owners;
   private final ThreadHolds holds;
 
-  ThreadLock(
-      ClientLockRequest request,
-      Acquire acquire,
-      Map<Thread, Map<Key, Ownership>> owners,
-      ThreadHolds holds) {
+  ThreadLock(ClientLockRequest request, Acquire acquire, Ownerships owners, ThreadHolds holds) {
     this.request = request;
     this.acquire = acquire;
     this.owners = owners;
@@ -70,21 +67,6 @@ final class ThreadLock implements FencedLock {
     Collections.sort(sorted);
     key =
         new Key(sorted, acquire.getMode(), Math.max(1, acquire.getWeight()), acquire.getSelector());
-  }
-
-  private @Nullable Ownership findOwnership() {
-    Map<Key, Ownership> owned = owners.get(Thread.currentThread());
-    return owned == null ? null : owned.get(key);
-  }
-
-  private void removeOwnership() {
-    Map<Key, Ownership> owned = owners.get(Thread.currentThread());
-    if (owned != null) {
-      owned.remove(key);
-      if (owned.isEmpty()) {
-        owners.remove(Thread.currentThread());
-      }
-    }
   }
 
   @Override
@@ -119,14 +101,48 @@ final class ThreadLock implements FencedLock {
 
   /** Returns false if the wait ends without a grant, or if the thread would wait for itself. */
   private <E extends Exception> boolean enter(Wait<E> wait) throws E {
+    endReportedLosses();
+    try {
+      return reenterOrAcquire(wait);
+    } catch (LockLostException e) {
+      holds.find(names).values().forEach(CountedHold::noteReport);
+      names.forEach(name -> owners.of(name).forEach(each -> each.hold.noteReport()));
+      throw e;
+    }
+  }
+
+  /**
+   * A thread that has been told of a loss may never unlock. So when it locks one of those names
+   * again, all of its entries into the lost hold end.
+   */
+  private void endReportedLosses() {
+    names.forEach(this::endReportedLossesOf);
+    for (CountedHold outer : holds.find(names).values()) {
+      if (outer.isReportedLost()) { // only locks of its other names still use it
+        outer.hold.tokens().keySet().forEach(this::endReportedLossesOf);
+      }
+    }
+  }
+
+  private void endReportedLossesOf(String name) {
+    for (Ownership ownership : owners.of(name)) {
+      if (ownership.hold.isReportedLost()) {
+        owners.remove(ownership);
+        // It can only fail with the known loss. Waiting for it would lengthen a limited wait.
+        var unused = ownership.hold.releaseAsync();
+      }
+    }
+  }
+
+  private <E extends Exception> boolean reenterOrAcquire(Wait<E> wait) throws E {
     if (reenter() || shareMatchingSlots()) {
       return true;
     }
     Map<String, CountedHold> held = isSemaphore() ? Map.of() : holds.find(names);
+    held.values().forEach(outer -> outer.hold.check());
     if (conflictsWith(held)) {
       return false;
     }
-    held.values().forEach(outer -> outer.hold.check());
     if (held.size() == names.size()) {
       own(new HoldView(names, held));
       return true;
@@ -148,7 +164,7 @@ final class ThreadLock implements FencedLock {
   }
 
   private boolean reenter() {
-    Ownership ownership = findOwnership();
+    Ownership ownership = owners.find(key);
     if (ownership == null) {
       return false;
     }
@@ -163,10 +179,9 @@ final class ThreadLock implements FencedLock {
     if (!isSemaphore()) {
       return false;
     }
-    for (var outer : owners.getOrDefault(Thread.currentThread(), Map.of()).entrySet()) {
-      HoldView hold = outer.getValue().hold;
-      if (key.equalsExceptSelector(outer.getKey()) && selects(hold)) {
-        own(hold.share());
+    for (Ownership outer : owners.of(acquire.getLock())) {
+      if (key.equalsExceptSelector(outer.key) && selects(outer.hold)) {
+        own(outer.hold.share());
         return true;
       }
     }
@@ -227,13 +242,15 @@ final class ThreadLock implements FencedLock {
   }
 
   private void own(HoldView hold) {
+    Ownership ownership = null;
     try {
       hold.check();
-      owners
-          .computeIfAbsent(Thread.currentThread(), unused -> new LinkedHashMap<>())
-          .put(key, new Ownership(hold));
+      ownership = new Ownership(key, hold);
+      owners.add(ownership);
     } catch (RuntimeException | Error e) {
-      removeOwnership();
+      if (ownership != null) {
+        owners.remove(ownership);
+      }
       hold.close();
       throw e;
     }
@@ -243,8 +260,13 @@ final class ThreadLock implements FencedLock {
   public void unlock() {
     Ownership ownership = ownership();
     if (--ownership.entries == 0) {
-      removeOwnership();
-      ownership.hold.close();
+      owners.remove(ownership);
+      try {
+        ownership.hold.close();
+      } catch (LockLostException e) {
+        ownership.hold.noteReport(); // the thread's other locks may share the hold
+        throw e;
+      }
     } else {
       ownership.hold.reports.onInnerUnlock();
     }
@@ -256,7 +278,7 @@ final class ThreadLock implements FencedLock {
   }
 
   private Ownership ownership() {
-    Ownership ownership = findOwnership();
+    Ownership ownership = owners.find(key);
     if (ownership == null) {
       throw new IllegalMonitorStateException("this thread has not locked " + names);
     }
@@ -265,12 +287,20 @@ final class ThreadLock implements FencedLock {
 
   @Override
   public boolean isHeldByCurrentThread() {
-    return getHoldCount() > 0 && hold().isHeld();
+    Ownership ownership = owners.find(key);
+    if (ownership == null) {
+      return false;
+    }
+    boolean held = ownership.hold.isHeld();
+    if (!held) {
+      ownership.hold.noteReport();
+    }
+    return held;
   }
 
   @Override
   public int getHoldCount() {
-    Ownership ownership = findOwnership();
+    Ownership ownership = owners.find(key);
     return ownership == null ? 0 : ownership.entries;
   }
 

@@ -31,6 +31,7 @@ final class FaultyLoader extends ClassLoader {
               "java/lang/Thread\\.(currentThread|interrupt|interrupted|equals)",
               "java/util/(function|concurrent/atomic)/.*",
               "java/util/(Map\\.(get|remove|isEmpty)|Optional\\.(get|isEmpty))",
+              "java/util/List\\.(get|remove|isEmpty|size)",
               "java/util/Queue\\.(poll|peek|remove|isEmpty|size)",
               "java/util/concurrent/locks/LockSupport\\.parkNanos"));
 

@@ -56,6 +56,10 @@ final class Acquisition {
     attempt = new Attempt(engine, session, this, acquire);
   }
 
+  boolean isTry() {
+    return engine.now() >= waitEnd;
+  }
+
   boolean isQueued() {
     return attempt != null && attempt.isQueued();
   }
@@ -64,9 +68,10 @@ final class Acquisition {
     boolean waitsForRoom =
         attempt == null && engine.router.isHealthy() && engine.sessions.hasLive(options.ttl());
     long overdue = engine.now() - waitEnd;
-    if (overdue >= 0 && waitsForRoom && engine.sessions.areFull(options.ttl())) {
-      onBusy();
-    } else if (overdue >= 0 && overdue < GRACE) {
+    if (overdue >= 0 && overdue < GRACE) {
+      if (attempt == null && !pause.isSet()) {
+        engine.sessions.enqueue(this); // now as a try: only the cluster can say that a lock is busy
+      }
       deadline.at(waitEnd + GRACE);
     } else if (overdue < 0 && (waitsForRoom || isQueued())) {
       setDeadline();
@@ -98,7 +103,7 @@ final class Acquisition {
   }
 
   private void waitForOwnRelease() {
-    if (engine.now() >= waitEnd) {
+    if (isTry()) {
       onBusy();
       return;
     }

@@ -50,11 +50,15 @@ public final class Grant {
   /** The first loss other than the client's close, even after the release. */
   private @Nullable Loss invalidated;
 
+  /** A loss that became known after the work had ended, and that may have preceded its end. */
+  private @Nullable Loss lateLoss;
+
   /** Decided when the work ends. */
   private @Nullable Ending ending;
 
   private @Nullable CompletableFuture<Void> releaseCall;
   private int unansweredReleases;
+  private int acceptedReleases;
 
   Grant(
       Engine engine,
@@ -149,7 +153,27 @@ public final class Grant {
   }
 
   void lose(Loss.Cause cause, String detail) {
+    if (ending != null) {
+      onLateLoss(cause, detail);
+    }
     lose(describe(cause, detail));
+  }
+
+  /**
+   * Takes a loss that the cluster reports after the work has ended. Only the cluster knows when it
+   * happened, so it fails the release, unless the clock explains it as an expiry after the work.
+   */
+  void onLateLoss(Loss.Cause cause, String detail) {
+    boolean mayOverlap =
+        switch (cause) {
+          case LOCK_REVOKED, SESSION_REVOKED -> true;
+          case SESSION_EXPIRED, HOLD_LIMIT, STALE_TOKEN ->
+              engine.now() < Math.min(session.leaseEnd(), limit.end());
+          default -> false;
+        };
+    if (mayOverlap && lateLoss == null) {
+      lateLoss = describe(cause, detail);
+    }
   }
 
   /** Ends the hold here. The lock stays taken, so that the work has time to stop (R5). */
@@ -275,6 +299,7 @@ public final class Grant {
       return;
     }
     unansweredReleases = tokens.size();
+    tokens.values().forEach(each -> session.releasing.put(each, this));
     tokens.forEach(
         (lock, each) ->
             session.window.submit(
@@ -297,13 +322,16 @@ public final class Grant {
   }
 
   private void onReleased(String lock, Answer answer) {
-    if (answer.getReason()
-        == Reason.REASON_INVALID) { // the minimum hold time, which must not cost the release
-      releaseWithoutMinimum(lock);
+    session.releasing.remove(tokens.get(lock));
+    Loss.Cause cause = Reasons.holdLoss(answer.getReason());
+    if (Reasons.isOk(answer)) {
+      acceptedReleases++;
+    } else if (cause != null) {
+      onLateLoss(cause, answer.getDetail());
+    } else if (answer.getReason() == Reason.REASON_INVALID) {
+      releaseWithoutMinimum(
+          lock); // the minimum hold time is at fault, and must not cost the release
       failCall(Reasons.exception(answer));
-    } else if (answer.getReason() == Reason.REASON_LOCK_REVOKED && !lost.isDone()) {
-      // Any other loss came after the work, which has ended within its lease.
-      failCall(new LockLostException(describe(Loss.Cause.LOCK_REVOKED, answer.getDetail())));
     }
     engine.sessions.onReleased(lock);
     if (--unansweredReleases == 0) {
@@ -321,6 +349,8 @@ public final class Grant {
     timer.cancel();
     if (lost.isDone()) {
       failCall(new LockLostException(lost.join()));
+    } else if (lateLoss != null && acceptedReleases < tokens.size()) {
+      failCall(new LockLostException(lateLoss));
     } else if (releaseCall != null) {
       releaseCall.complete(null);
     }

@@ -10,7 +10,6 @@ import dlm.v1.Dlm.Notice;
 import dlm.v1.Dlm.Reason;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -19,7 +18,7 @@ import java.util.Set;
 
 /**
  * Gives each acquire a session with its TTL. A further one is opened only when waiters fill the
- * others, because a free lock must not wait behind those.
+ * others, because a free lock must not wait behind those. A try needs none.
  */
 final class Sessions {
   static final String ROLLED_BACK = "the cluster has restarted from older data";
@@ -34,6 +33,9 @@ final class Sessions {
 
   /** The acquires that wait for a session, by TTL. */
   private final Map<Ttl, Set<Acquisition>> backlog = new LinkedHashMap<>();
+
+  /** The part of the backlog that may not wait for its lock, or no longer. */
+  private final Map<Ttl, Set<Acquisition>> tries = new HashMap<>();
 
   /**
    * The acquires that the server would not queue behind their session's own, by lock and then by
@@ -85,8 +87,12 @@ final class Sessions {
     return pause;
   }
 
+  /** Adds a call to the backlog, in which it keeps any place that it has. */
   void enqueue(Acquisition call) {
     backlog.computeIfAbsent(call.options.ttl(), ttl -> new LinkedHashSet<>()).add(call);
+    if (call.isTry()) {
+      tries.computeIfAbsent(call.options.ttl(), ttl -> new LinkedHashSet<>()).add(call);
+    }
   }
 
   void park(Acquisition call) {
@@ -98,6 +104,7 @@ final class Sessions {
 
   void remove(Acquisition call) {
     removeFrom(backlog, call.options.ttl(), call);
+    removeFrom(tries, call.options.ttl(), call);
     Map<LockOptions.Demand, Set<Acquisition>> queues = parked.get(call.options.name());
     if (queues != null) {
       removeFrom(queues, call.options.demand(), call);
@@ -137,16 +144,28 @@ final class Sessions {
   }
 
   private void place(Ttl ttl, Set<Acquisition> queue) {
-    Iterator<Acquisition> calls = queue.iterator();
     for (Session session : all) {
-      while (calls.hasNext() && session.requestedTtl.equals(ttl) && session.hasRoom()) {
-        calls.next().sendIn(session);
-        calls.remove();
+      while (!queue.isEmpty() && session.hasRoom() && session.requestedTtl.equals(ttl)) {
+        send(queue.iterator().next(), session, queue);
       }
     }
-    if (calls.hasNext() && needsAnother(usable(ttl))) {
+    Set<Acquisition> impatient = tries.getOrDefault(ttl, Set.of());
+    for (Session session : all) {
+      while (!impatient.isEmpty()
+          && session.takesTryBesideWaiters()
+          && session.requestedTtl.equals(ttl)) {
+        send(impatient.iterator().next(), session, queue);
+      }
+    }
+    if (!queue.isEmpty() && needsAnother(usable(ttl))) {
       all.add(new Session(engine, ttl, negotiation.takeOffer(ttl)));
     }
+  }
+
+  private void send(Acquisition call, Session session, Set<Acquisition> queue) {
+    queue.remove(call);
+    removeFrom(tries, call.options.ttl(), call);
+    call.sendIn(session);
   }
 
   private List<Session> usable(Ttl ttl) {
@@ -161,21 +180,11 @@ final class Sessions {
       return true;
     }
     boolean allowed = present.size() < MAX_PER_TTL && !atLimit.isSet();
-    return allowed && areFull(present);
+    return allowed && present.stream().allMatch(Session::isFullOfWaiters);
   }
 
   boolean hasLive(Ttl ttl) {
     return usable(ttl).stream().anyMatch(Session::isLive);
-  }
-
-  /** Returns whether an acquire cannot be sent until a waiter leaves. */
-  boolean areFull(Ttl ttl) {
-    List<Session> present = usable(ttl);
-    return !needsAnother(present) && areFull(present);
-  }
-
-  private static boolean areFull(List<Session> present) {
-    return present.stream().allMatch(s -> s.isLive() && s.isFullOfWaiters());
   }
 
   DlmException openTimeout(Ttl ttl) {

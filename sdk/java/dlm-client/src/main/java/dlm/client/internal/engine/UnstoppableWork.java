@@ -4,30 +4,24 @@ import static dlm.client.internal.engine.Nanos.FOREVER;
 import static dlm.client.internal.engine.Nanos.MILLISECOND;
 
 /**
- * How often and how long a session retries for its holds with {@code keepWhenLost}. Their work goes
- * on after a loss, so a late extension means an overlap, and a dropped release a blocked lock.
+ * How often a session retries for its holds with {@code keepWhenLost}. Their work goes on after a
+ * loss, so a late extension means an overlap.
  */
 final class UnstoppableWork {
   private static final long SHORTEST_PAUSE = 500 * MILLISECOND;
 
   // Since the session was last unused.
   private long shortestLimit = FOREVER;
-  private long longestMinimum;
 
   /** Takes an acquire or an extension, with its hold limit or 0. */
   void onRequest(LockOptions options, long limit) {
-    if (!options.keepWhenLost()) {
-      return;
-    }
-    longestMinimum = Math.max(longestMinimum, options.acquire().getMinHoldNanos());
-    if (limit != 0) {
+    if (options.keepWhenLost() && limit != 0) {
       shortestLimit = Math.min(shortestLimit, limit);
     }
   }
 
   void reset() {
     shortestLimit = FOREVER;
-    longestMinimum = 0;
   }
 
   /**
@@ -36,10 +30,5 @@ final class UnstoppableWork {
    */
   long longestPause() {
     return Math.max(SHORTEST_PAUSE, shortestLimit / 60);
-  }
-
-  /** Returns how long a hold blocks its lock if its release never arrives. */
-  long longestMinimum() {
-    return longestMinimum;
   }
 }

@@ -34,6 +34,7 @@ final class Window {
   private long size;
   private long next = 1;
   private long highestLogged;
+  private int queuedCount;
 
   /**
    * The least watermark of new requests. It is above each change that has ended without a result,
@@ -53,6 +54,16 @@ final class Window {
   /** Returns how many acquires may be pending. Holders need the rest to finish their work. */
   long acquireLimit() {
     return Math.max(1, limit(Priority.ORDINARY) * 3 / 4);
+  }
+
+  /** Returns how many acquires may be pending, if those beyond the other limit are tries. */
+  long tryLimit() {
+    return acquireLimit() + Math.max(1, (limit(Priority.ORDINARY) - acquireLimit()) / 2);
+  }
+
+  /** Returns how many requests wait in the cluster's queues. */
+  int queuedCount() {
+    return queuedCount;
   }
 
   private long limit(Priority priority) {
@@ -101,6 +112,16 @@ final class Window {
   boolean isStuck() {
     return next > highestLogged + limit(Priority.ORDINARY)
         && awaited.higherKey(highestLogged) == null;
+  }
+
+  /** Like {@link #isStuck}, when not even a release can go on. */
+  boolean blocksReleases() {
+    return isStuck() && next > highestLogged + limit(Priority.RELEASE);
+  }
+
+  /** Returns whether nothing can be sent until a request with a number is logged. */
+  boolean isOutOfNumbers() {
+    return next > highestLogged + limit(Priority.RENEWAL);
   }
 
   @Nullable Operation find(long sequence) {
@@ -178,6 +199,14 @@ final class Window {
       return message.getSerializedSize();
     }
 
+    /** Takes the notice that it waits in a queue. */
+    void enqueue() {
+      if (!isQueued()) {
+        queuedCount++;
+      }
+      onQueued();
+    }
+
     void complete(Answer answer) {
       if (dropped) {
         return;
@@ -206,6 +235,9 @@ final class Window {
     }
 
     private void remove() {
+      if (isQueued() && !dropped) {
+        queuedCount--;
+      }
       dropped = true;
       finish();
       if (sequence == 0) {

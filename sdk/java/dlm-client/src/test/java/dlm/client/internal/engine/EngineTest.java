@@ -20,7 +20,6 @@ import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.Request;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.CompletionException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -168,17 +167,6 @@ class EngineTest {
     assertTrue(world.isHeld(anchor));
     assertTrue(world.sent.stream().filter(Request::hasAcquire).count() <= 23);
     assertTrue(world.dials <= 10);
-  }
-
-  @Test
-  void releaseOutlastsALongOutage() {
-    Grant grant = world.hold("a", 3600 * SECOND);
-    world.partitioned = true;
-    world.await(world.release(grant));
-    world.run(300 * SECOND);
-    world.partitioned = false;
-    world.run(10 * SECOND);
-    assertEquals(Set.of(), world.cluster.holds.keySet());
   }
 
   /** Redisson 7272. */

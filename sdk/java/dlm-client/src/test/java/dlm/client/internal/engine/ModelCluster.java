@@ -42,6 +42,7 @@ final class ModelCluster {
     long highest;
     Answer opened;
     boolean ended;
+    boolean isRevoked;
     Consumer<ServerFrame.Builder> stream;
     final Map<Long, Request> seen = new HashMap<>();
     final Map<Long, Answer> answers = new HashMap<>();
@@ -148,6 +149,18 @@ final class ModelCluster {
                     .setReason(Reason.REASON_LOCK_REVOKED)));
   }
 
+  /** The session keeps its locks until it is closed or expires, and accepts only a Close. */
+  void revokeSession(Lease lease) {
+    lease.isRevoked = true;
+    lease.stream.accept(
+        ServerFrame.newBuilder()
+            .addNotices(
+                Notice.newBuilder()
+                    .setKind(Notice.Kind.KIND_SESSION_LOST)
+                    .setSession(lease.id)
+                    .setReason(Reason.REASON_SESSION_REVOKED)));
+  }
+
   void receive(Request request, Consumer<ServerFrame.Builder> stream) {
     if (request.getOpen().getTtlNanos() > maxTtl) {
       Answer.Builder refusal = result(Reason.REASON_INVALID).setLimit(maxTtl);
@@ -162,6 +175,8 @@ final class ModelCluster {
       stream.accept(ServerFrame.newBuilder().addAnswers(lease.opened));
     } else if (lease.ended) {
       finish(request, result(Reason.REASON_SESSION_EXPIRED).setKey(request.getAttach().getKey()));
+    } else if (lease.isRevoked && !request.hasClose()) {
+      finish(request, result(Reason.REASON_SESSION_REVOKED).setKey(request.getAttach().getKey()));
     } else if (request.hasAttach()) {
       finish(
           request,
