@@ -16,6 +16,10 @@ import org.springframework.integration.util.CheckedRunnable;
  *
  * <p>A loss is reported as {@link FencedLock} describes, and as early as with {@link
  * LockRequest#stopEarly}, because a leader initiator notices it only at its next heartbeat.
+ *
+ * <p>A transaction of Spring in which a lock is locked, or unlocked for the last time, keeps that
+ * lock until it has completed. After a loss, its commit throws {@link dlm.client.LockLostException}
+ * and rolls back. A loss that shows only after the commit is logged.
  */
 public final class DlmLockRegistry implements LockRegistry {
   private final LockNames names;
@@ -47,7 +51,8 @@ public final class DlmLockRegistry implements LockRegistry {
       String found = key == null ? "null" : key.getClass().toString();
       throw new IllegalArgumentException("the key must be a String, got " + found);
     }
-    return new RegistryLock(requests.apply(names.of(text)).stopEarly().asLock());
+    LockRequest request = requests.apply(names.of(text)).stopEarly();
+    return new RegistryLock(request.asLock(), () -> request.shared().asLock());
   }
 
   // On version 7 this class implements a raw type, whose methods lose their type parameters.

@@ -1,70 +1,69 @@
 package dlm.spring;
 
-import dlm.client.DlmException;
 import dlm.client.FencedLock;
 import dlm.client.Hold;
-import dlm.client.LockLostException;
-import dlm.client.Loss;
-import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
+import java.util.function.Supplier;
 
 /**
- * A lock whose {@link #unlock} waits for the cluster only while the hold lasts. A leader initiator
- * unlocks before it calls {@code onRevoked}, so a longer wait would let a leader that is cut off
- * work beside its successor.
+ * A lock of the registry. A transaction in which it is locked, or unlocked for the last time, keeps
+ * it until its completion, and does not commit after a loss.
  */
 final class RegistryLock implements FencedLock {
   private final FencedLock delegate;
+  private final Supplier<FencedLock> readLock;
   private final RefusalBackoff backoff;
 
-  RegistryLock(FencedLock delegate) {
+  RegistryLock(FencedLock delegate, Supplier<FencedLock> readLock) {
     this.delegate = delegate;
+    this.readLock = readLock;
     backoff = new RefusalBackoff(delegate, System::nanoTime);
+  }
+
+  private void joinTransaction() {
+    if (TransactionEntry.inTransaction()) {
+      TransactionEntry.add(delegate.hold(), readLock.get());
+    }
+  }
+
+  private boolean joinTransactionIf(boolean locked) {
+    if (locked) {
+      joinTransaction();
+    }
+    return locked;
   }
 
   @Override
   public void unlock() {
-    if (delegate.getHoldCount() != 1) {
-      delegate.unlock();
-      return;
+    if (delegate.getHoldCount() == 1) {
+      joinTransaction(); // the lock may be older than the transaction
     }
-    Hold hold = delegate.hold();
-    long remaining = hold.remaining().toNanos();
-    Optional<Loss> loss = hold.loss();
-    CompletableFuture<Void> release = hold.releaseAsync(); // spares the thread's other locks
-    delegate.unlock(); // does not wait, because the hold is already released
-    if (loss.isPresent()) {
-      throw new LockLostException(loss.get());
-    }
-    try {
-      release.completeOnTimeout(null, remaining, TimeUnit.NANOSECONDS).join();
-    } catch (CompletionException e) {
-      throw e.getCause() instanceof DlmException cause ? cause : e;
-    }
+    PromptUnlock.unlock(delegate);
   }
 
   @Override
   public void lock() {
     delegate.lock();
+    joinTransaction();
   }
 
   @Override
   public void lockInterruptibly() throws InterruptedException {
     delegate.lockInterruptibly();
+    joinTransaction();
   }
 
   @Override
   public boolean tryLock() {
-    return delegate.tryLock();
+    return joinTransactionIf(delegate.tryLock());
   }
 
   @Override
   public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
     boolean reenters = delegate.getHoldCount() > 0;
-    return reenters ? delegate.tryLock(time, unit) : backoff.tryLock(unit.toNanos(time));
+    return joinTransactionIf(
+        reenters ? delegate.tryLock(time, unit) : backoff.tryLock(unit.toNanos(time)));
   }
 
   @Override

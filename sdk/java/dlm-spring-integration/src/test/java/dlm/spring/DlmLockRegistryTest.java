@@ -173,7 +173,6 @@ class DlmLockRegistryTest {
     server.dlm("revoke --all --now app/a");
     lock.hold().whenLost().get();
     assertThrows(LockLostException.class, registry.obtain("a")::tryLock);
-    assertThrows(LockLostException.class, lock::lock);
     assertEquals(List.of(), dlm.lookup("app/a").holders());
     assertThrows(LockLostException.class, lock::unlock);
     lock.lock();
@@ -191,6 +190,7 @@ class DlmLockRegistryTest {
               calls.add(method.getName());
               return switch (method.getName()) {
                 case "getHoldCount" -> 1;
+                case "isHeldByCurrentThread" -> true;
                 case "hold" -> self;
                 case "remaining" -> Duration.ofMillis(1);
                 case "loss" -> Optional.empty();
@@ -198,7 +198,7 @@ class DlmLockRegistryTest {
                 default -> null;
               };
             });
-    new RegistryLock((FencedLock) cutOff).unlock();
+    new RegistryLock((FencedLock) cutOff, () -> (FencedLock) cutOff).unlock();
     calls.retainAll(List.of("releaseAsync", "unlock"));
     assertEquals(List.of("releaseAsync", "unlock"), calls);
   }

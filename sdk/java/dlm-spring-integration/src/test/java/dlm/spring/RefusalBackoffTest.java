@@ -87,7 +87,7 @@ class RefusalBackoffTest {
 
   @Test
   void aDeniedInitiatorSaysWhy() throws Exception {
-    var initiator = new LockRegistryLeaderInitiator(key -> new RegistryLock(lock));
+    var initiator = new LockRegistryLeaderInitiator(key -> new RegistryLock(lock, () -> lock));
     initiator.start();
     try {
       String warning = warnings.take();

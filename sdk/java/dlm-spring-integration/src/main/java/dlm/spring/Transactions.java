@@ -1,0 +1,31 @@
+package dlm.spring;
+
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/** The only class that needs spring-tx, which an application may have excluded. */
+final class Transactions {
+  private Transactions() {}
+
+  /** An empty transaction, as with the propagation SUPPORTS, has nothing to commit. */
+  static boolean isActive() {
+    return TransactionSynchronizationManager.isActualTransactionActive()
+        && TransactionSynchronizationManager.isSynchronizationActive();
+  }
+
+  /** Runs two actions for the current transaction. If the first one throws, that rolls back. */
+  static void register(Runnable beforeCommit, Runnable afterCompletion) {
+    TransactionSynchronizationManager.registerSynchronization(
+        new TransactionSynchronization() {
+          @Override
+          public void beforeCommit(boolean readOnly) {
+            beforeCommit.run();
+          }
+
+          @Override
+          public void afterCompletion(int status) {
+            afterCompletion.run();
+          }
+        });
+  }
+}
