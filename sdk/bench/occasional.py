@@ -57,7 +57,8 @@ def serve_with_tls() -> dict[str, int]:
     tls = ["--tls-port", "{port}", "--tls-cert-file", CERT, "--tls-key-file", KEY, "--tls-ca-cert-file", CA]
     port = serve_dlm("--tls-cert", CERT, "--tls-key", KEY, "--tls-client-ca", CA)
     operator = ["--ca", CA, "--cert", f"{work}/client.crt", "--key", f"{work}/client.key"]
-    subprocess.run([DLM, "members", "bootstrap", "--server", f"127.0.0.1:{port}", *operator], check=True, **QUIET)
+    bootstrap = [DLM, "members", "bootstrap", "--server", f"127.0.0.1:{port}", *operator]
+    subprocess.run(bootstrap, check=True, **QUIET)
     return {
         "dlm": port,
         "Redis": serve("redis-server", "--bind", "127.0.0.1", "--port", "0", *synced, *tls),

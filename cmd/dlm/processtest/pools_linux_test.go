@@ -4,7 +4,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
 )
 
 // withPool starts a script: it defines a pool of four slots, and functions to use it.
