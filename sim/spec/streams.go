@@ -42,4 +42,5 @@ const (
 	StreamLabUpgrade
 	StreamSafeguards
 	StreamDeletions
+	StreamWaitGrace
 )

@@ -77,6 +77,30 @@ func TestSuiteRejectsWrongEndings(t *testing.T) {
 	})
 }
 
+func TestSuiteRejectsOverlapWithRevokedWork(t *testing.T) {
+	revoked := func(s *scene, callers int) observe.Hold {
+		h := s.hold(&dlmv1.Acquire{})
+		for range callers - 1 {
+			s.On.HoldJoined.Publish(observe.Join{Hold: h})
+		}
+		s.On.ClientFlushed.Publish(s.client)
+		s.notify(observe.LockLost, h, observe.Revoked)
+		return h
+	}
+	requireFailures(t, spec.Config{}, []misdeed{
+		{"which a caller has not unlocked", func(s *scene) {
+			h := revoked(s, 2)
+			s.call(h.Session, releaseRequest(h))
+			s.send(h.Session, releaseRequest(h))
+		}},
+		{"still works under the revoked token", func(s *scene) {
+			next := revoked(s, 1)
+			next.Session, next.Token = s.open(), next.Token+1
+			s.On.Claimed.Publish(next)
+		}},
+	})
+}
+
 func TestSuiteAcceptsUnlockOfLostGuardedHold(t *testing.T) {
 	for _, cause := range []observe.Cause{observe.HoldLimit, observe.Revoked, observe.Expired} {
 		for _, toldFirst := range []bool{true, false} {

@@ -49,7 +49,7 @@ func (c *Client) Start() {
 	rng := c.cluster.Stream(spec.StreamClient, uint64(c.id), c.incarnation)
 	c.Engine = engine.New(engine.Config{
 		Servers: cfg.Known(), AttemptTimeout: cfg.AttemptTimeout, QueuedRetry: cfg.QueuedRetry,
-		BackoffMin: cfg.BackoffMin, BackoffMax: cfg.BackoffMax, UnderWay: cfg.UnderWay,
+		BackoffMin: cfg.BackoffMin, BackoffMax: cfg.BackoffMax, UnderWay: cfg.UnderWay, WaitGrace: cfg.WaitGrace,
 		FrameBytes: cfg.FrameBytes, LargeBytes: cfg.LargeBytes, LargeOutBytes: cfg.LargeOutBytes,
 	}, rng)
 	c.up = true

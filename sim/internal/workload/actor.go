@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -167,9 +168,22 @@ func (a *actor) call(op *spec.Op, session uint64, request *dlmv1.Request, done f
 	})
 }
 
+// deadlineWithGrace returns when a new call must have ended, or 0. A limited wait for a lock or an
+// upgrade has an end even if its caller has set none.
+func (a *actor) deadlineWithGrace(call observe.Call) time.Duration {
+	acquire, grace := call.Request.GetAcquire(), a.cluster.Config.WaitGrace
+	downgrade := acquire.GetReplaces() != 0 && acquire.GetMode() == dlmv1.Mode_MODE_SHARED
+	if grace == 0 || acquire == nil || acquire.WaitNanos == nil || downgrade {
+		return call.Deadline
+	}
+	end := a.now() + time.Duration(acquire.GetWaitNanos()) + grace
+	return min(end, cmp.Or(call.Deadline, end))
+}
+
 // track registers a call that the actor has just made. During the faults, it may give the call up.
 func (a *actor) track(id engine.Call, call observe.Call, done func(engine.Completion)) {
 	ended := false
+	call.Deadline = a.deadlineWithGrace(call)
 	a.client.Track(id, call, func(d engine.Completion) {
 		ended = true
 		done(d)

@@ -76,7 +76,7 @@ func (w *Workload) Start() {
 func (w *Workload) Stop() { w.stopped = true }
 
 // Release makes an application unlock a hold. If the hold is no longer held, only a session that
-// acknowledges revocations by hand does so.
+// acknowledges revocations by hand does so. The others must get over a forgotten unlock by themselves.
 func (w *Workload) Release(h observe.Hold, held bool) {
 	app := w.apps[h.Client.ID()]
 	confirms := func(a *actor) bool { return a.session == h.Session && a.script.ByHand }
