@@ -500,6 +500,10 @@ var rules = []rule{
 		ours: []string{"dlm/client", "dlm/test/kit/rig"},
 	},
 	{
+		pkg: "dlm/test/perf/beside", why: "it measures the library as an application uses it, also in the last release",
+		ours: []string{"dlm/client", "dlm/test/kit/rig"},
+	},
+	{
 		pkg: "dlm/test/perf/catchup", why: "its clients are applications, and its servers processes",
 		ours: []string{"dlm/client", "dlm/test/kit/rig"},
 	},
