@@ -164,3 +164,19 @@ func TestDeletingAFileThatNoSourceHasEndsTheWait(t *testing.T) {
 	g.advance(compareEvery + 12*time.Second)
 	g.wantCaughtUp()
 }
+
+// The files are downloaded and verified, but the snapshot does not fit. Then the disk gets space again.
+func TestDownloadResumesAfterItsSnapshotDidNotFit(t *testing.T) {
+	g := newDownloadGroup(t)
+	g.leaveBehind(change{"f", "b", 9000})
+	g.restart(1)
+	m := g.member(1)
+	m.disk.FillAfter(0, "data") // the data files are in another directory
+	g.advance(time.Second)
+	if space, err := m.st.Space(); err != nil || space.FileBytes != 14_000 || m.restarts > 0 {
+		t.Fatalf("after %d downloads, the member has %d bytes: %v", m.restarts, space.FileBytes, err)
+	}
+	m.disk.SetFree(1 << 30)
+	g.advance(30 * time.Second)
+	g.wantCaughtUp()
+}
