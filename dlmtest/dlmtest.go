@@ -211,7 +211,8 @@ func (s *Server) lives(session uint64) bool {
 
 // Revoke revokes a lock from all of its holders, like `dlm revoke`. When it returns, the holders that
 // use a client from [Server.Client] know, unless they are partitioned: [client.Lock.Held] is false and
-// the lock's context is done. The server must be running.
+// the lock's context is done. The next holder waits for their [client.Lock.Unlock], up to a TTL. The
+// server must be running.
 func (s *Server) Revoke(lock, why string) {
 	s.t.Helper()
 	if s.running == nil {

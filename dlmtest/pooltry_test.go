@@ -1,6 +1,7 @@
 package dlmtest_test
 
 import (
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -74,5 +75,18 @@ func TestTrySkipsASlotThatItsSessionStillUses(t *testing.T) {
 		l, err := c.Lock(t.Context(), "rigs", client.Pool(), client.Wait(time.Second))
 		must(t, err)
 		wantSlots(t, l, 1)
+	})
+}
+
+func TestTryGetsPastAWindowFullOfWaiters(t *testing.T) {
+	withRigs(t, func(t *testing.T, c *client.Client, s *client.Session) {
+		for i := range 1100 {
+			name := strconv.Itoa(i)
+			_, err := c.Lock(t.Context(), name)
+			must(t, err)
+			go func() { _, _ = s.Lock(t.Context(), name) }()
+		}
+		synctest.Wait()
+		mustLock(t, s, "rigs", client.Pool(), client.Wait(0))
 	})
 }

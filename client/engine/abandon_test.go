@@ -88,3 +88,18 @@ func TestLaterRequestsExcludeAbandonedOnes(t *testing.T) {
 		}
 	}
 }
+
+// The caller never learns of the hold, so no Unlock will confirm its revocation.
+func TestAbandonedGrantConfirmsItsRevocation(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.open()
+	call := s.e.Lock(s.now, 0, session, acquire("a"))
+	s.logged(session, s.requests()[0], &dlmv1.Answer{Token: 5})
+	s.receive(&dlmv1.ServerFrame{Notices: []*dlmv1.Notice{{
+		Session: session, Kind: dlmv1.Notice_KIND_LOCK_LOST, Lock: "a", Token: 5, Reason: dlmv1.Reason_REASON_LOCK_REVOKED,
+	}}})
+	s.e.Abandon(s.now, call)
+	if !s.released()[5] {
+		t.Error("the revocation is not confirmed")
+	}
+}

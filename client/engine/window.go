@@ -19,7 +19,8 @@ func (s *session) setWindow(a *dlmv1.Answer) {
 }
 
 // windowLimit returns how much of the window a class may fill. The reserves ensure that releases
-// never wait for acquires, and that keep-alives wait for neither.
+// never wait for acquires, and that keep-alives wait for neither. Nor do tries wait for other acquires,
+// which may stay queued for days.
 func (s *session) windowLimit(c class) int {
 	// The last place is kept for the Close, since keep-alives that a full disk refuses may take all
 	// others.
@@ -30,6 +31,8 @@ func (s *session) windowLimit(c class) int {
 		return usable
 	case classRelease:
 		return max(1, usable-reserve)
+	case classTry:
+		return max(1, usable-2*reserve+reserve/2)
 	}
 	return max(1, usable-2*reserve)
 }
@@ -49,6 +52,9 @@ func (s *session) submit(r *request) {
 	r.size = opSize(r.op)
 	if r.class == classOrdinary && r.size >= s.e.cfg.LargeBytes {
 		r.class = classLarge
+	}
+	if r.class == classOrdinary && r.kind == kindAcquire && isTry(r.op.GetAcquire()) && !s.hasRoom(r.class) {
+		r.class = classTry
 	}
 	if len(s.waiting[r.class]) == 0 && s.hasRoom(r.class) {
 		s.admit(r)

@@ -92,7 +92,16 @@ func (g fencingGoal) passLimit(ctx context.Context, s *rig.Scenario, p *pair) er
 func (g fencingGoal) revoke(ctx context.Context, s *rig.Scenario, p *pair) error {
 	losses, err := p.next.Revoke(ctx, p.lock, client.RevokeWhy("goal 4"))
 	s.Inject(len(losses), "an operator revoked token %d", p.held.Token())
-	return err
+	if err != nil {
+		return err
+	}
+	select {
+	case <-p.held.Context().Done():
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	_ = p.held.Unlock(ctx) // it reports the loss, and lets the next holder in
+	return nil
 }
 
 // answerOf is what the service said in an error, nil if it is not the service's.
