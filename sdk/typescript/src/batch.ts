@@ -82,6 +82,8 @@ export class Window {
   readonly unanswered = new Set<number>();
   closing = false;
   dropped = false;
+  /** Whether a batch or a release was refused, and nothing has succeeded since. */
+  refused = false;
   /** Whether it takes no acquires until it is renewed with the newest token. */
   outdated = false;
   #last = 0;
@@ -168,7 +170,8 @@ export class Call {
   finish(result: Result): void {
     if (!this.wanted()) return;
     this.drop();
-    if (result.status !== 200 && result.reason !== this.foreseen) this.window.screen(result);
+    if (result.status === 200) this.window.refused = false;
+    else if (result.reason !== this.foreseen) this.window.screen(result);
     this.onResult(result, this);
   }
 
@@ -384,6 +387,7 @@ function refused(batch: Call[], error: DlmError): Call[] {
   const invalid = error instanceof InvalidArgumentError;
   for (const call of batch) {
     call.alone = invalid;
+    call.window.refused ||= !(error instanceof UnavailableError);
     if (invalid && batch.length === 1) call.finish({ status: 400, reason: error.reason, message: error.message });
     if (invalid || !call.onError || !call.wanted()) continue;
     call.window.screen({ reason: error.reason });

@@ -157,7 +157,7 @@ class Lock(_Holder, BaseLock):
             return None
 
     def release(self) -> None:
-        """Releases the caller's hold, or else another's. Raises LockLost if it had been lost before."""
+        """Releases the caller's hold, or else another's. Raises LockLost if it turns out to be lost."""
         _finish(self._end_meant(None), raises=True)
 
     def __enter__(self) -> "Lock":

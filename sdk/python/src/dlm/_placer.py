@@ -15,7 +15,7 @@ from . import _background, _clock
 from ._claim import Claim, State
 from ._cluster import Route
 from ._errors import Error, LimitExceeded, NotAcquired, Unavailable
-from ._hold import GRACE, Hold
+from ._hold import Hold
 from ._opener import Opener
 from ._queues import Queues
 from ._request import lock_of_queue
@@ -31,6 +31,7 @@ class SessionPlacer:
     def __init__(self, opener: Opener, ttl: float | None, on_empty: Callable[[], None]) -> None:
         self._opener, self._ttl, self._on_empty = opener, ttl, on_empty
         self._retry_for, self._background = opener.cluster.retry_for, _background.current()
+        self.closed = False  # whether its client is
         self._sessions: list[Session] = []
         self._backlog = Queues()  # the holds that have no claim
         self._crowded_out: dict[Hold, None] = {}  # those of them that found all windows full, in order
@@ -47,7 +48,7 @@ class SessionPlacer:
         self._backlog.append(hold)
         if hold.give_up < math.inf:
             hold.set_timer(hold.give_up, lambda: self._time_out(hold))
-        self._place(hold.request.queues)
+        self._place(hold.queues)
 
     def _withdraw(self, hold: Hold) -> None:
         if claim := self._take_claim(hold):
@@ -55,7 +56,7 @@ class SessionPlacer:
         else:
             self._leave_backlog(hold)
             hold.released.settle()
-        self._place(hold.request.queues)
+        self._place(hold.queues)
         if self._opening and not self._backlog.by_lock and self._route.failures:
             self._opening.cancel()
             self._opening = None
@@ -79,7 +80,7 @@ class SessionPlacer:
                 continue
             tried = hold
             if self._send(hold):
-                pending += hold.request.queues
+                pending += hold.queues
 
     def _send(self, hold: Hold) -> bool:
         """Takes the first hold of a lock out of the backlog, or reports that it has to stay."""
@@ -104,8 +105,8 @@ class SessionPlacer:
         if hold.behind and hold.is_behind():
             return False
         if hold.request.shared:
-            return all(len(self._asking.of(name)) < _MOST_SHARED_WAITERS for name in hold.request.queues)
-        return all(len(self._impassable(name)) < _MOST_EXCLUSIVE_WAITERS for name in hold.request.queues)
+            return all(len(self._asking.of(name)) < _MOST_SHARED_WAITERS for name in hold.queues)
+        return all(len(self._impassable(name)) < _MOST_EXCLUSIVE_WAITERS for name in hold.queues)
 
     def _impassable(self, name: str) -> list[Hold]:
         """Leaves out the waiters for slots. In a pool, those may be disabled, and then others may pass."""
@@ -117,9 +118,9 @@ class SessionPlacer:
         while self._crowded_out and self._has_room():
             hold = next(iter(self._crowded_out))
             del self._crowded_out[hold]
-            self._place(hold.request.queues)
+            self._place(hold.queues)
         if self._backlog.by_lock:
-            self._place(claim.request.queues)
+            self._place(claim.hold.queues)
 
     def requeue(self, claims: list[Claim]) -> None:
         """Puts the users of claims back at the front of the backlog."""
@@ -133,7 +134,7 @@ class SessionPlacer:
         self._place(moved.by_lock)
         for claim in claims:
             for release in claim.hold.behind:
-                release.then(functools.partial(self._place, claim.request.queues))
+                release.then(functools.partial(self._place, claim.hold.queues))
 
     async def _open(self) -> None:
         try:
@@ -184,16 +185,21 @@ class SessionPlacer:
 
     def _time_out(self, hold: Hold) -> None:
         """The server ends the wait of a hold that has a claim, unless it does not answer."""
-        now, in_backlog = _clock.now(), hold not in self._claims
-        if in_backlog and any(map(self._is_busy, self._backlog.awaited_locks(hold))):
+        if hold not in self._claims and self.is_blocked(hold):
             hold.fail(NotAcquired("timed out waiting for it", "wait_timeout"))
-        elif now < hold.give_up + GRACE:
-            again = min(hold.give_up + GRACE, now + max(0.01, now - hold.give_up))
-            hold.set_timer(again, lambda: self._time_out(hold))
-        elif in_backlog and self._full:
-            hold.fail(LimitExceeded(str(self._full), self._full.reason))
-        else:
-            hold.fail(self._stall(hold).error())
+        elif not hold.allow_grace(lambda: self._time_out(hold)):
+            hold.fail(self.why_undecided(hold))
+
+    def is_blocked(self, hold: Hold) -> bool:
+        """Reports whether a hold is known to wait for other users of its locks."""
+        if claim := self._claims.get(hold):
+            return claim.queued
+        return any(map(self._is_busy, self._backlog.awaited_locks(hold)))
+
+    def why_undecided(self, hold: Hold) -> Error:
+        if self._full and hold not in self._claims:
+            return LimitExceeded(str(self._full), self._full.reason)
+        return self._stall(hold).error()
 
     def _is_busy(self, name: str) -> bool:
         """Reports whether a wait for a lock may time out without asking the server."""
@@ -207,13 +213,16 @@ class SessionPlacer:
         """Reports whether other users of a lock are what keeps its backlog from the server."""
         if any(self._claims[hold].queued for hold in self._asking.of(name)):
             return True
-        return bool(self._full) and any(session.holds(lock_of_queue(name)) for session in self._sessions)
+        first = self._backlog.first(name)
+        if not self._full or not first:
+            return False
+        return any(session.excludes(lock_of_queue(name), first.request.shared) for session in self._sessions)
 
     def _stall(self, hold: Hold) -> Route:
         claim = self._claims.get(hold)
         if claim is None and (self._opening or not self._sessions):
             return self._route  # the opening has its own deadline
-        queued = claim.queued if claim else any(map(self._is_taken, hold.request.queues))
+        queued = claim.queued if claim else any(map(self._is_taken, hold.queues))
         return (claim or self._sessions[-1]).window.channel.stall(queued)
 
     def _fail_stalled(self, latest: float) -> None:
@@ -224,9 +233,10 @@ class SessionPlacer:
             if max(route.owed_since, hold.started) <= latest:
                 hold.fail(route.error())
 
-    def retire(self, everything: bool) -> bool:
-        """Retires the sessions without users, or all of them. Reports whether none is still closing."""
+    def retire(self, closed: bool) -> bool:
+        """Retires the sessions without users, or all of a closed client. Reports whether none is closing."""
+        self.closed = closed
         for session in self._sessions:
-            if everything or not session.has_users():
+            if closed or not session.has_users():
                 session.retire()
         return not any(session.window.closing and not session.window.dropped for session in self._sessions)

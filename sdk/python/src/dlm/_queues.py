@@ -18,16 +18,16 @@ class Queues:
 
     def holds(self) -> list[Hold]:
         queues = self.by_lock.items()
-        return [hold for name, queue in queues for hold in queue if hold.request.queues[0] == name]
+        return [hold for name, queue in queues for hold in queue if hold.queues[0] == name]
 
     def first(self, name: str) -> Hold | None:
         return next(iter(self.by_lock.get(name, ())), None)
 
     def is_next(self, hold: Hold) -> bool:
-        return all(self.first(name) is hold for name in hold.request.queues)
+        return all(self.first(name) is hold for name in hold.queues)
 
     def append(self, hold: Hold) -> None:
-        for name in hold.request.queues:
+        for name in hold.queues:
             self.by_lock.setdefault(name, {})[hold] = None
 
     def prepend(self, front: "Queues") -> None:
@@ -35,7 +35,7 @@ class Queues:
             self.by_lock[name] = queue | self.by_lock.get(name, {})
 
     def remove(self, hold: Hold) -> None:
-        for name in hold.request.queues:
+        for name in hold.queues:
             del self.by_lock[name][hold]
             if not self.by_lock[name]:
                 del self.by_lock[name]
@@ -44,7 +44,7 @@ class Queues:
         """Yields a hold's locks, and those that the holds at the front of their queues wait for."""
         holds, seen = [hold], {hold}
         while holds:
-            for name in holds.pop().request.queues:
+            for name in holds.pop().queues:
                 yield name
                 if (first := self.first(name)) and first not in seen:
                     seen.add(first)

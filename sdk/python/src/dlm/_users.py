@@ -54,6 +54,7 @@ class Users(Signal):
     def __init__(self) -> None:
         super().__init__(set())
         self.holds: dict[Hold, bool] = {}  # in the order of asking
+        self.grants: set[Hold] = set()  # so that no call visits the waiters; the background thread writes it
         self.latest: Hold | None = None
         self.turns: Turns = {}
         self.latest_write: weakref.ref[Any] | None = None  # the coroutine of an append or a delete
@@ -63,9 +64,12 @@ class Users(Signal):
     def forget_parent(self) -> None:
         """A forked child inherits no holds."""
         self.holds, self.latest, self.turns, self._unclear = {}, None, {}, []
+        self.grants = set()
 
     def granted(self) -> list[Hold]:
-        return [hold for hold in self.holds.copy() if hold.token and not hold.ended]
+        """Returns the holds in the order of asking."""
+        live = [hold for hold in self.grants.copy() if hold.token and not hold.ended and hold in self.holds]
+        return sorted(live, key=lambda hold: hold.number)
 
     def attempt(self, caller: Caller) -> Attempt:
         """Counts the caller's last acquire as failed, until `succeed` is called."""

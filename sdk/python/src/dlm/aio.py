@@ -192,7 +192,7 @@ class Lock(_Holder, BaseLock):
     async def release(self) -> None:
         """Releases the caller's hold, or else another's, even if the task is cancelled.
 
-        Raises LockLost if it had been lost before.
+        Raises LockLost if it turns out to be lost.
         """
         await self._call_release()
 
