@@ -55,6 +55,18 @@ var bugs = []bug{
 	{"python", "expired-needs-one-mark", expiredAndInDoubt, result, []edit{
 		{"_tokens.py", "if self._uses.get(token)]", "if False]"},
 	}},
+	{"python", "release-hides-a-loss", lossInRelease, result, []edit{
+		{"_hold.py", "if self._may_have_hit_work(reason):", "if False:"},
+	}},
+	{"python", "gives-up-a-release", releaseInLongOutage, noLoss, []edit{
+		{"_session.py", " or self._awaits_cluster()", ""},
+	}},
+	{"typescript", "release-hides-a-loss", lossInRelease, result, []edit{
+		{"hold.ts", "if (this.#mayHaveHitWork(reason))", "if (false)"},
+	}},
+	{"typescript", "gives-up-a-release", releaseInLongOutage, noLoss, []edit{
+		{"session.ts", " || this.#awaitsCluster()", ""},
+	}},
 	{"python", "logs-on-its-own-thread", blockedLog, leaseKept, []edit{
 		{"_background.py", "_native.start_thread(self._log, ())", "self._log()"},
 	}},

@@ -106,6 +106,9 @@ func newSuite(t *testing.T) *suite {
 		must(t, err)
 		declared, err := d.capabilities(t.Context())
 		must(t, err)
+		if *released != "" && l != s.reference {
+			declared &^= unreleased
+		}
 		l.capability = declared
 	}
 	for _, l := range s.libraries {

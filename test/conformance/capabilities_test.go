@@ -61,7 +61,16 @@ const (
 	endsAtOwnLimit
 	hasFake
 	playsOutages
+	awaitsUnlocks
+	checksReleases
+	limitsWaits
+	repeatsReleases
+	sendsPoolTries
+	hasThreadLocks
 )
+
+// unreleased has what the drivers declare, but the last release's libraries lack.
+const unreleased = awaitsUnlocks | checksReleases | limitsWaits | repeatsReleases | sendsPoolTries | hasThreadLocks
 
 var capabilityNames = map[string]capability{
 	"wait":               hasWaits,
@@ -101,6 +110,12 @@ var capabilityNames = map[string]capability{
 	"ends-at-limit":      endsAtOwnLimit,
 	"fake":               hasFake,
 	"fake-outages":       playsOutages,
+	"awaits-unlock":      awaitsUnlocks,
+	"checked-release":    checksReleases,
+	"limited-waits":      limitsWaits,
+	"lasting-release":    repeatsReleases,
+	"pool-tries":         sendsPoolTries,
+	"thread-locks":       hasThreadLocks,
 }
 
 // parseCapabilities reads a driver's declaration.

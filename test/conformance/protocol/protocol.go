@@ -19,6 +19,8 @@
 //	                              as a test framework does ("frozen-clock")
 //	interrupt client, lock, ttl   takes many locks with this prefix, while a signal handler raises
 //	                              exceptions at random moments. Java interrupts threads and cancels futures
+//	relock   client, lock, ttl    in one Java thread, locks, waits for the loss, asks the lock whether it is
+//	                              held, and without an unlock locks again and unlocks: held, and both tokens
 //
 // With USE_FAKE set, or in Java's FakeDriver, the clients are those of one in-memory fake, which also
 // has these commands without a client:
@@ -80,6 +82,9 @@ type Request struct {
 	Background bool `json:"release_in_background,omitempty"`
 	// Manual takes the lock with a call, and not with a block or a callback. Go and Java ignore it.
 	Manual bool `json:"manual,omitempty"`
+	// Guarded makes Go take the lock with Client.Do, in the client's own session, which has the
+	// default TTL. The other drivers ignore it.
+	Guarded bool `json:"guarded,omitempty"`
 	// Options are passed to the library unchecked. Go ignores them.
 	Options map[string]any `json:"options,omitempty"`
 	// Lead campaigns with the library's election API, and is the value that observers see.

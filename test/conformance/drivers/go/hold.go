@@ -29,14 +29,30 @@ func newHold() *hold {
 
 func (h *hold) acquire(conn *connection, r protocol.Request) error {
 	h.retryFor = conn.retryFor
+	opts := optionsOf(r)
+	if r.Guarded {
+		return h.guard(func(f work) error { return conn.client.Do(h.ctx, r.Lock, f, opts...) })
+	}
 	session, err := conn.open(h.ctx, seconds(r.TTL))
 	if err != nil {
 		return err
 	}
 	if r.Lead != "" {
-		return h.lead(session, r)
+		return h.guard(func(f work) error { return session.Lead(h.ctx, r.Lock, f, client.Value([]byte(r.Lead))) })
 	}
-	var opts []client.LockOption
+	if len(r.Also) > 0 {
+		return h.acquireAll(session, append([]string{r.Lock}, r.Also...), opts)
+	}
+	h.release = func() error { return h.lock.Unlock(context.Background()) }
+	h.lock, err = session.Lock(h.ctx, r.Lock, opts...)
+	if err != nil {
+		return err
+	}
+	h.work = h.lock.Context()
+	return nil
+}
+
+func optionsOf(r protocol.Request) (opts []client.LockOption) {
 	if r.Wait != nil {
 		opts = append(opts, client.Wait(seconds(*r.Wait)))
 	}
@@ -64,16 +80,7 @@ func (h *hold) acquire(conn *connection, r protocol.Request) error {
 	if r.Select != nil {
 		opts = append(opts, client.Select(*r.Select))
 	}
-	if len(r.Also) > 0 {
-		return h.acquireAll(session, append([]string{r.Lock}, r.Also...), opts)
-	}
-	h.release = func() error { return h.lock.Unlock(context.Background()) }
-	h.lock, err = session.Lock(h.ctx, r.Lock, opts...)
-	if err != nil {
-		return err
-	}
-	h.work = h.lock.Context()
-	return nil
+	return opts
 }
 
 // acquireAll treats the locks as one hold, which ends with the first of them.
@@ -127,22 +134,26 @@ func (h *hold) appendAll(ctx context.Context, file string, texts []string) (offs
 	return offsets, nil
 }
 
-func (h *hold) lead(session *client.Session, r protocol.Request) error {
-	elected, resign, done := make(chan *client.Lock), make(chan struct{}), make(chan error, 1)
+type work = func(context.Context, *client.Lock) error
+
+// guard returns when run has begun its work, which lasts until the release. The work always succeeds,
+// so that only the library can report a loss.
+func (h *hold) guard(run func(work) error) error {
+	begun, finish, done := make(chan *client.Lock), make(chan struct{}), make(chan error, 1)
 	go func() {
-		done <- session.Lead(h.ctx, r.Lock, func(ctx context.Context, l *client.Lock) error {
+		done <- run(func(ctx context.Context, l *client.Lock) error {
 			h.work = ctx
-			elected <- l
-			<-resign
-			return context.Cause(ctx)
-		}, client.Value([]byte(r.Lead)))
+			begun <- l
+			<-finish
+			return nil
+		})
 	}()
 	h.release = func() error {
-		close(resign)
+		close(finish)
 		return <-done
 	}
 	select {
-	case h.lock = <-elected:
+	case h.lock = <-begun:
 		return nil
 	case err := <-done:
 		return err

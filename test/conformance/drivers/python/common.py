@@ -24,6 +24,7 @@ CAPABILITIES: list[str] = [
     "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
     "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
     "named-slots", "comparisons", "fake-outages",
+    "awaits-unlock", "checked-release", "limited-waits", "lasting-release", "pool-tries",
 ]
 
 _ERRORS = [

@@ -7,6 +7,7 @@ import com.google.gson.Gson;
 import com.google.gson.JsonParser;
 import dlm.client.AccessDeniedException;
 import dlm.client.Dlm;
+import dlm.client.FencedLock;
 import dlm.client.Hold;
 import dlm.client.InvalidArgumentException;
 import dlm.client.LeaderObserver;
@@ -69,6 +70,12 @@ public class Driver {
           "ordered-writes",
           "fake",
           "fake-outages",
+          "awaits-unlock",
+          "checked-release",
+          "limited-waits",
+          "lasting-release",
+          "pool-tries",
+          "thread-locks",
           "libc");
 
   private static final Map<Class<?>, String> ERRORS =
@@ -171,6 +178,7 @@ public class Driver {
           observers.put(
               command.id(), client(command).observe(command.text("lock"), OBSERVE_WITHIN));
       case "next" -> nextLeader(command, reply);
+      case "relock" -> relock(command, reply);
       case "misbehave" -> misbehavior.begin(command.text("text"));
       case "interrupt" -> Misbehavior.interruptJobs(client(command), command);
       default -> throw new UnsupportedOperationException(command.op());
@@ -203,6 +211,20 @@ public class Driver {
     holds.put(command.id(), hold);
     reply.put("token", Long.toString(hold.token()));
     reply.put("tokens", hold.tokens().values().stream().map(String::valueOf).toList());
+  }
+
+  private void relock(Command command, Map<String, Object> reply) throws InterruptedException {
+    FencedLock lock = Acquire.request(client(command), command).asLock();
+    lock.lock();
+    long first = lock.hold().token();
+    awaitLoss(lock.hold());
+    reply.put("held", lock.isHeldByCurrentThread());
+    lock.lock();
+    try {
+      reply.put("tokens", List.of(Long.toString(first), Long.toString(lock.hold().token())));
+    } finally {
+      lock.unlock();
+    }
   }
 
   private static void awaitLoss(Hold hold) throws InterruptedException {
