@@ -84,7 +84,7 @@ var violations = map[string][]violation{
 			{"_session.py", "if self._revoked and (loss", "if False and (loss"},
 		}},
 		{"java", "watches-one-of-several", "many-losses", safeLeases, []edit{
-			{"engine/Session.java", "Grant grant = grants.get(token);\n    if (grant != null)", "Grant grant = grants.get(token);\n    if (grant != null && grant.token == token)"},
+			{"engine/Session.java", "releasing.get(token);\n    if (grant != null)", "releasing.get(token);\n    if (grant != null && grant.token == token)"},
 		}},
 	},
 	"R5": {
