@@ -13,6 +13,8 @@ type awaitedList struct {
 	entries []awaitedEntry
 	head    int // the index of the first entry in use, which is never a gap
 	count   int // the number of requests
+
+	listed []uint64 // the latest result of sequences
 }
 
 type awaitedEntry struct {
@@ -114,8 +116,20 @@ func (a *awaitedList) watermark(floor, sequence, maxGaps uint64) (watermark uint
 		gaps := sequence - list[i].sequence - uint64(at-i)
 		return gaps <= maxGaps && list[i].sequence > floor
 	})
-	for _, entry := range list[:from] {
-		listed = append(listed, entry.sequence)
+	return list[from].sequence, a.sequences(list[:from])
+}
+
+// sequences returns the numbers of some entries, which nobody may modify. Beside long waits, every
+// request lists the same ones, so they share a slice.
+func (a *awaitedList) sequences(entries []awaitedEntry) []uint64 {
+	if len(entries) == 0 {
+		return nil
 	}
-	return list[from].sequence, listed
+	if !slices.EqualFunc(entries, a.listed, func(e awaitedEntry, sequence uint64) bool { return e.sequence == sequence }) {
+		a.listed = make([]uint64, len(entries))
+		for i, entry := range entries {
+			a.listed[i] = entry.sequence
+		}
+	}
+	return a.listed
 }
