@@ -42,6 +42,12 @@ final class Window {
    */
   private long fence;
 
+  /**
+   * Only a watermark, and all awaited numbers below it. Requests share it while it is current,
+   * because listing hundreds of waiters anew would cost more than the rest of a call.
+   */
+  private @Nullable Request listed;
+
   Window(Engine engine) {
     this.engine = engine;
   }
@@ -188,15 +194,46 @@ final class Window {
     int addTo(ClientFrame.Builder frame) {
       request.setSession(session).setInstance(1).setSequence(sequence).clearAwaited();
       long oldest = awaited.firstKey();
-      boolean inRange = sequence - oldest < limit(Priority.ORDINARY);
-      long watermark = inRange ? Math.max(oldest, leastWatermark) : sequence;
-      request.setWatermark(watermark);
-      if (watermark > oldest) {
-        request.addAllAwaited(awaited.headMap(watermark).keySet());
+      if (allowsWatermark(oldest, 0)) {
+        request.setWatermark(oldest);
+      } else {
+        listOlder();
       }
       Request message = request.build();
       frame.addRequests(message);
       return message.getSerializedSize();
+    }
+
+    /** Returns whether it can be sent with a watermark, and so many listed requests below that. */
+    private boolean allowsWatermark(long watermark, int listedCount) {
+      boolean fits = sequence - watermark + listedCount < limit(Priority.ORDINARY);
+      return fits && watermark >= leastWatermark && watermark <= sequence;
+    }
+
+    private void listOlder() {
+      Long watermark = listed == null ? null : awaited.ceilingKey(listed.getWatermark());
+      if (listed != null
+          && watermark != null
+          && allowsWatermark(watermark, listed.getAwaitedCount())) {
+        request.mergeFrom(listed).setWatermark(watermark); // shares the list
+      } else {
+        listed = newList();
+        request.mergeFrom(listed);
+      }
+    }
+
+    /**
+     * Leaves out the requests in flight if it can, because their answers would outdate the list.
+     */
+    private Request newList() {
+      Request.Builder list = Request.newBuilder();
+      for (Operation older : awaited.headMap(sequence).values()) {
+        if (!older.isQueued() && allowsWatermark(older.sequence, list.getAwaitedCount())) {
+          return list.setWatermark(older.sequence).build();
+        }
+        list.addAwaited(older.sequence);
+      }
+      return list.setWatermark(sequence).build();
     }
 
     /** Takes the notice that it waits in a queue. */
@@ -244,6 +281,9 @@ final class Window {
         waitingWith(priority).remove(this);
       } else {
         awaited.remove(sequence);
+        if (listed != null && sequence < listed.getWatermark()) {
+          listed = null;
+        }
       }
     }
   }

@@ -18,8 +18,11 @@ import dlm.v1.Dlm.Answer;
 import dlm.v1.Dlm.Hello;
 import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.Request;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletionException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -167,6 +170,25 @@ class EngineTest {
     assertTrue(world.isHeld(anchor));
     assertTrue(world.sent.stream().filter(Request::hasAcquire).count() <= 23);
     assertTrue(world.dials <= 10);
+  }
+
+  @Test
+  void overlappingCallsBesideWaitersShareOneListOfThem() {
+    Simulation small = new Simulation(1, 64);
+    small.hold("taken", TTL);
+    for (int i = 0; i < 30; i++) {
+      small.acquire(Acquire.newBuilder().setLock("taken"), TTL, FOREVER);
+    }
+    for (int round = 0; round < 50; round++) {
+      small.acquire(Acquire.newBuilder().setLock("taken"), TTL, 0);
+      var free = small.acquire(Acquire.newBuilder().setLock("free"), TTL, 0);
+      small.release(small.await(free).orElseThrow());
+    }
+    var listing = small.sent.stream().filter(request -> request.getAwaitedCount() > 0).toList();
+    Set<List<Long>> built = Collections.newSetFromMap(new IdentityHashMap<>());
+    listing.forEach(request -> built.add(request.getAwaitedList()));
+    assertTrue(listing.size() > 100);
+    assertEquals(1, built.size());
   }
 
   /** Redisson 7272. */
