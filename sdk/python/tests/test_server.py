@@ -92,7 +92,7 @@ class Blocking(unittest.TestCase):
         self.assertRaises(dlm.InvalidArgument, self.client.lock("kept/never", at_least=1e9).acquire)
 
     def test_minimum_hold_time_ends_with_a_revocation(self):
-        with self.client.lock("kept/revoked", ttl=600, at_least=600):
+        with self.assertRaises(dlm.LockLost), self.client.lock("kept/revoked", ttl=600, at_least=600):
             server.dlm("revoke", "kept/revoked")
         eventually(lambda: not server.lock("kept/revoked")["holders"])
 

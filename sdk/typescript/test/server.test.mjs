@@ -64,7 +64,8 @@ test("a minimum hold time leaves the TTL alone", async () => {
 });
 
 test("a minimum hold time ends with a revocation", async () => {
-  await client.request("kept/revoked", { ttlMs: 6e5, atLeastMs: 6e5 }, () => server.dlm("revoke", "kept/revoked"));
+  const work = client.request("kept/revoked", { ttlMs: 6e5, atLeastMs: 6e5 }, () => server.dlm("revoke", "kept/revoked"));
+  await assert.rejects(work, { reason: "lock_revoked" });
   await eventually(async () => (await server.lock("kept/revoked")).holders.length === 0);
 });
 
