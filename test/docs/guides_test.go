@@ -29,8 +29,10 @@ var guides = map[string]func(guide){
 	"docs/cron.md":       guide.cron,
 	"docs/election.md":   guide.election,
 	"docs/fencing.md":    guide.fencing,
+	"docs/monitoring.md": guide.monitoring,
+	"docs/operations.md": guide.operations,
 	"docs/pipelines.md":  guide.pipelines,
-	"docs/production.md": guide.production,
+	"docs/recovery.md":   guide.recovery,
 	"docs/stuck.md":      guide.stuck,
 	"docs/teams.md":      guide.teams,
 }
@@ -52,7 +54,7 @@ func TestGuides(t *testing.T) {
 			run = guide.all
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
-			if page == "docs/teams.md" || page == "docs/production.md" {
+			if page == "docs/teams.md" || page == "docs/operations.md" {
 				testsize.Slow(t)
 			}
 			t.Parallel()
@@ -171,15 +173,22 @@ func (g guide) pipelines() {
 	g.allNeeding("tofu")
 }
 
-func (g guide) production() {
+func (g guide) operations() {
 	s := newSite(g.t, false)
 	g.run("DLM_SERVER=" + strings.Join(s.Addresses, ","))
+	g.all()
+}
+
+func (g guide) recovery() {
 	backup := strings.ReplaceAll(g.cronCommand(0), "/var/backups/dlm", ".")
 	if got := g.run(backup) + g.run(backup); got != "" {
 		g.t.Errorf("cron would mail %q", got)
 	}
 	g.run(`set -- *.backup; dlm restore "$1" --check`)
+	g.all()
+}
 
+func (g guide) monitoring() {
 	g.write("prometheus.yml", blocks(g.t, g.page, "yaml")[0])
 	g.write("alerts.yml", read(g.t, "deploy/alerts.yml"))
 	g.allNeeding("promtool")

@@ -30,11 +30,11 @@ func metricNames(t *testing.T) (there []string) {
 	return there
 }
 
-// TestMetricsTable: the table of docs/monitoring-reference.md names the metrics that there are.
+// TestMetricsTable: the table of docs/monitoring.md names the metrics that there are.
 func TestMetricsTable(t *testing.T) {
 	there := metricNames(t)
 	var told []string
-	for line := range strings.Lines(read(t, "docs/monitoring-reference.md")) {
+	for line := range strings.Lines(read(t, "docs/monitoring.md")) {
 		if cells := strings.Split(line, "|"); len(cells) > 2 {
 			for _, m := range regexp.MustCompile("`(dlm_[a-z_]+)").FindAllStringSubmatch(cells[1], -1) {
 				told = append(told, m[1])
