@@ -185,11 +185,11 @@ func (g guide) recovery() {
 		g.t.Errorf("cron would mail %q", got)
 	}
 	g.run(`set -- *.backup; dlm restore "$1" --check`)
-	g.all()
 }
 
 func (g guide) monitoring() {
 	g.write("prometheus.yml", blocks(g.t, g.page, "yaml")[0])
 	g.write("alerts.yml", read(g.t, "deploy/alerts.yml"))
-	g.allNeeding("promtool")
+	needsPrograms(g.t, "promtool")
+	g.all()
 }
