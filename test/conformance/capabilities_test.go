@@ -13,7 +13,7 @@ import (
 )
 
 // capability is a set of the things in which libraries differ. Each driver declares its own, and
-// docs/conformance.md defines them.
+// test/conformance/README.md defines them.
 type capability uint64
 
 // Features allow further commands and faults.
@@ -206,13 +206,13 @@ func (s *suite) librariesWith(c capability) []*library {
 }
 
 func TestCapabilitiesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile(root + "/docs/conformance.md")
+	page, err := os.ReadFile(root + "/test/conformance/README.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Capabilities\n")
 	for _, table := range []map[string]capability{capabilityNames, featureOfOp} {
 		for name := range table {
 			if !strings.Contains(section, "`"+name+"`") {
-				t.Errorf("docs/conformance.md does not describe %q", name)
+				t.Errorf("test/conformance/README.md does not describe %q", name)
 			}
 		}
 	}

@@ -4,7 +4,7 @@
 //	runner ── JSON lines ── driver + library ── proxy ── three servers
 //	   └────────────── reads tables and files directly ──────────┘
 //
-// docs/conformance.md describes the drivers, and package proxy the faults. Every scenario ends with
+// README.md describes the drivers, and package proxy the faults. Every scenario ends with
 // the same checks:
 //
 //	G2  no client says "held" after a conflicting grant has been reported

@@ -18,7 +18,7 @@ func outsideLibrary(t *testing.T, command string) *library {
 	if err != nil {
 		t.Fatalf("cannot use the driver %#q, started in %s:\n%v\n"+
 			`It must answer {"id":1,"op":"capabilities"} with a line such as {"id":1,"capabilities":["stream"]}, `+
-			"and flush its output. See docs/conformance.md.", command, dir, err)
+			"and flush its output. See test/conformance/README.md.", command, dir, err)
 	}
 	return l
 }

@@ -24,7 +24,7 @@ const root = "../.."
 var documents = []string{
 	"README.md", "docs/guarantees.md", "docs/fencing.md", "docs/client.md",
 	"docs/operations.md", "docs/cluster.md", "docs/monitoring.md", "docs/recovery.md", "docs/upgrading.md",
-	"docs/election.md", "docs/fencing-reference.md",
+	"docs/election.md",
 }
 
 func read(t *testing.T, name string) string {

@@ -1,6 +1,6 @@
 // Package protocol defines the JSON lines between the conformance runner and a driver.
 //
-// docs/conformance.md describes the commands that any driver can get. The scenarios about one
+// test/conformance/README.md describes the commands that any driver can get. The scenarios about one
 // language add these:
 //
 //	op       fields               what the driver does, and replies

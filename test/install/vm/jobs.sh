@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The scenario of the manual's units for dlm lock. /test/systemd.md is their page.
+# The scenario of the manual's units for dlm lock. /test/cron.md is their page.
 
 wipe_jobs() {
 	systemctl disable --now api.service report.timer report.service
@@ -9,7 +9,7 @@ wipe_jobs() {
 
 # Each unit's block names its file on the first line.
 install_jobs() {
-	awk '/^```/ { file = "" } /^# \/etc\/systemd\// { file = $2 } file { print >file }' systemd.md
+	awk '/^```/ { file = "" } /^# \/etc\/systemd\// { file = $2 } file { print >file }' cron.md
 	useradd --system app
 	for program in /opt/api /opt/report.sh; do
 		install -o app /dev/null $program.log
