@@ -93,7 +93,6 @@ func TestGrantThatIsLostAtOnce(t *testing.T) {
 	if err := la.Unlock(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	confirm := newGate(f, func() {})
 	if _, err := a.Revoke(t.Context(), "x"); err != nil {
 		t.Fatal(err)
 	}
@@ -103,25 +102,16 @@ func TestGrantThatIsLostAtOnce(t *testing.T) {
 		b.mu.Unlock()
 	}
 	b.loop.mu.Unlock()
-	<-confirm.entered
-	var lb *Lock // early if the grant had a turn of its own
-	select {
-	case <-gotC:
-		t.Error("another has the lock before it is over here")
-	case lb = <-gotB:
-	case <-time.After(100 * time.Millisecond):
-	}
-	close(confirm.goOn)
-	if lb == nil {
-		select {
-		case lb = <-gotB:
-		case <-time.After(time.Minute):
-			t.Fatal("no grant")
-		}
-	}
+	lb := <-gotB
+	<-lb.Context().Done() // late if the grant had a turn of its own
 	if lb.Held() || lb.Err() == nil {
 		t.Errorf("held: %v, %v", lb.Held(), lb.Err())
 	}
+	if waiters := f.lock("x").GetWaiters(); len(waiters) != 1 {
+		t.Errorf("the lock has passed on before its Unlock: %v", waiters)
+	}
+	_ = lb.Unlock(t.Context())
+	<-gotC
 }
 
 // A lock counts as released from the call of Unlock, even if the caller does not wait and the loop

@@ -156,6 +156,7 @@ func lock(t *testing.T, s *client.Session, name string, opts ...client.LockOptio
 	if err != nil {
 		t.Fatal(err)
 	}
+	context.AfterFunc(l.Context(), func() { _ = l.Unlock(t.Context()) }) // which confirms a revocation
 	return l
 }
 

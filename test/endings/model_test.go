@@ -188,7 +188,7 @@ func afterRevocation(c combination) result {
 }
 
 func afterSessionRevocation(c combination) result {
-	return c.lost(at(endAt), dlmv1.EndedHold_END_SESSION_REVOKED, false, c.atClose().exit)
+	return c.lost(at(endAt), dlmv1.EndedHold_END_SESSION_REVOKED, false, c.after().exit)
 }
 
 func afterRevokingTheDead(c combination) result {

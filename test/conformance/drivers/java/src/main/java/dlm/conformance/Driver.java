@@ -213,6 +213,7 @@ public class Driver {
     reply.put("tokens", hold.tokens().values().stream().map(String::valueOf).toList());
   }
 
+  @SuppressWarnings("LockNotBeforeTry") // the first entry is never unlocked, on purpose
   private void relock(Command command, Map<String, Object> reply) throws InterruptedException {
     FencedLock lock = Acquire.request(client(command), command).asLock();
     lock.lock();
