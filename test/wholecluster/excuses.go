@@ -29,6 +29,9 @@ var allowances = map[string]map[excuse]allowance{
 	"TestRarePlans": {
 		grantsExcused: {perPlan: 5, forBadLuck: 20},
 	},
+	"TestLostLeases": {
+		grantsExcused: {perPlan: 3},
+	},
 	"TestDrawnSnapshots": {
 		grantsExcused: {perPlan: 4, forBadLuck: 20},
 	},

@@ -58,6 +58,7 @@ func (w *world) restore(s step) {
 	w.inject(s)
 	if hasty {
 		w.disturb(time.Until(w.healed) + runningJobTTL) // a restart repeats the wait
+		w.advance()                                     // an earlier request would be excused
 		w.takeRunningJob(first)
 	}
 	w.awaitLease()
