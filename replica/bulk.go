@@ -7,6 +7,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+
+	"dlm/replica/internal/frontend"
 )
 
 // Bulk data must not delay heartbeats and renewals. Heartbeats and votes bypass it on a separate
@@ -48,8 +50,11 @@ func (n *Node) trimProbe(m *raftpb.Message) {
 
 // bulkWindow returns how many bytes of large requests may be in flight before further ones wait.
 func (n *Node) bulkWindow() int {
-	if !n.hasPeers {
+	switch {
+	case !n.hasPeers:
 		return math.MaxInt
+	case n.handingOver(): // the successor must get the whole log first, which a slow link would delay
+		return frontend.NoBulk
 	}
 	return n.peers.bulkWindow
 }

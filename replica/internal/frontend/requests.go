@@ -58,6 +58,9 @@ const (
 // delays a keep-alive.
 const bulkBytes = 16 << 10
 
+// NoBulk, as the result of Host.BulkWindow, keeps all large requests waiting.
+const NoBulk = -1
+
 // isBulk reports whether a request uses the queue for large requests. An Abandon never does: a
 // request that overtook it could learn of the grant that it releases.
 func (p *pending) isBulk() bool { return p.size > bulkBytes && p.req.GetAbandon() == nil }
@@ -179,7 +182,9 @@ func (t *requestTable) ready(now, delay time.Duration, window int) bool {
 
 // bulkMayStart reports whether the window lets another large request be logged. The last one may
 // exceed it.
-func (t *requestTable) bulkMayStart(window int) bool { return t.bulkInFlight < max(window, 1) }
+func (t *requestTable) bulkMayStart(window int) bool {
+	return window != NoBulk && t.bulkInFlight < max(window, 1)
+}
 
 // take removes the requests of the next batch: at most about limit bytes, but at least one request
 // if any may start.
