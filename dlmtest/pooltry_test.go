@@ -1,12 +1,14 @@
 package dlmtest_test
 
 import (
+	"context"
 	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"dlm/client"
+	"dlm/dlmtest"
 )
 
 // withRigs runs a test with the named slots a, which is disabled, b and c.
@@ -80,7 +82,7 @@ func TestTrySkipsASlotThatItsSessionStillUses(t *testing.T) {
 
 func TestTryGetsPastAWindowFullOfWaiters(t *testing.T) {
 	withRigs(t, func(t *testing.T, c *client.Client, s *client.Session) {
-		for i := range 1100 {
+		for i := range 2200 { // also more than may be in flight
 			name := strconv.Itoa(i)
 			_, err := c.Lock(t.Context(), name)
 			must(t, err)
@@ -89,4 +91,42 @@ func TestTryGetsPastAWindowFullOfWaiters(t *testing.T) {
 		synctest.Wait()
 		mustLock(t, s, "rigs", client.Pool(), client.Wait(0))
 	})
+}
+
+// The exclusive try waits for the answer to a release, and a try for a slot overtakes it.
+func TestOvertakenTryFailsAndBlocksNobody(t *testing.T) {
+	inCluster(t, func(t *testing.T, server *dlmtest.Server) {
+		resizePool(t, server.Client(), "gpus", 4)
+		s := openSession(t, server)
+		l := mustLock(t, s, "gpus", client.Pool())
+		server.Cut(s.Client())
+		go func() { _ = l.Unlock(t.Context()) }()
+		synctest.Wait()
+		whole, slot := make(chan error, 1), make(chan error, 1)
+		go func() { _, err := s.TryLock(t.Context(), "gpus"); whole <- err }()
+		synctest.Wait()
+		go func() { _, err := s.TryLock(t.Context(), "gpus", client.Pool()); slot <- err }()
+		synctest.Wait()
+		server.Mend(s.Client())
+		must(t, <-slot)
+		mustLock(t, s, "gpus", client.Pool(), client.Wait(time.Second))
+		wantError(t, <-whole, client.ErrNotAcquired)
+	})
+}
+
+// Another caller's unanswered acquire does not show that the lock is busy.
+func TestSecondCallerIsNotToldBusyInAnOutage(t *testing.T) {
+	for _, wait := range []time.Duration{0, time.Second} {
+		inCluster(t, func(t *testing.T, server *dlmtest.Server) {
+			s := openSession(t, server)
+			server.Crash()
+			time.Sleep(time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+			defer cancel()
+			go func() { _, _ = s.Lock(ctx, "l", client.Wait(wait)) }()
+			synctest.Wait()
+			_, err := s.Lock(ctx, "l", client.Wait(wait))
+			wantError(t, err, client.ErrUnavailable)
+		})
+	}
 }

@@ -113,6 +113,9 @@ func (s *session) serveQueue(now time.Duration, l *lock) {
 		case !isMultiLock(c.acquire) && s.canSend(l, c):
 			s.dequeue(l, c)
 			s.sendAcquire(now, l, c)
+		case s.strandsTry(l, c):
+			s.leaveQueue(c)
+			s.e.complete(c, Completion{Session: s.id, Err: errHeldBySession()})
 		default:
 			s.park(l)
 			return

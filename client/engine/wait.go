@@ -41,8 +41,8 @@ func (e *Engine) onWaitTimeout(c *call) {
 	if s == nil {
 		return
 	}
-	if c.hasGrace && !e.Linked() && !s.holdsAny(c.acquire) {
-		return // the lock may be free, so the call must not fail as if it were busy
+	if s.mayBeFreeInOutage(c.acquire) {
+		return
 	}
 	why := &Error{Reason: dlmv1.Reason_REASON_WAIT_TIMEOUT}
 	if c.req == nil {
@@ -53,6 +53,24 @@ func (e *Engine) onWaitTimeout(c *call) {
 		s.abandonAcquire(c.req)
 	}
 	e.complete(c, Completion{Session: c.session, Err: why})
+}
+
+// mayBeFreeInOutage reports whether a call must not fail as if its lock were busy, because nobody knows
+// that. Its grace or its deadline ends it instead.
+func (s *session) mayBeFreeInOutage(a *dlmv1.Acquire) bool {
+	return s.e.cfg.WaitGrace > 0 && !s.e.Linked() && !s.holdsAny(a)
+}
+
+// strandsTry reports whether a queued try would have to wait for the session's other callers. It has
+// waited for an answer, and meanwhile one of them has got the lock or a place in its queue.
+func (s *session) strandsTry(l *lock, c *call) bool {
+	if !isTry(c.acquire) || s.canSend(l, c) || s.awaitsEndOfRefusingHold(c) {
+		return false
+	}
+	return slices.ContainsFunc(l.acquisitions(), func(acq *acquisition) bool {
+		queued := acq.acquiring != nil && acq.acquiring.call != nil && acq.acquiring.placed
+		return acq.held != nil || s.unconfirmed[acq.releasing] || queued && s.e.Linked()
+	})
 }
 
 // holdsAny reports whether the application may be using one of the locks of an acquire.

@@ -53,15 +53,20 @@ func (s *session) submit(r *request) {
 	if r.class == classOrdinary && r.size >= s.e.cfg.LargeBytes {
 		r.class = classLarge
 	}
-	if r.class == classOrdinary && r.kind == kindAcquire && isTry(r.op.GetAcquire()) && !s.hasRoom(r.class) {
-		r.class = classTry
-	}
+	r.passWaiters()
 	if len(s.waiting[r.class]) == 0 && s.hasRoom(r.class) {
 		s.admit(r)
 		return
 	}
 	s.waiting[r.class] = append(s.waiting[r.class], r)
 	s.probeWindow()
+}
+
+// passWaiters moves a try to its own class if the window has no room for ordinary requests.
+func (r *request) passWaiters() {
+	if r.class == classOrdinary && r.kind == kindAcquire && isTry(r.op.GetAcquire()) && !r.s.hasRoom(r.class) {
+		r.class = classTry
+	}
 }
 
 // admit gives a request its sequence number, and queues it for sending.
