@@ -16,8 +16,8 @@
 // has seen. The service does this for its own files; see [Lock.Append].
 //
 // The package also provides read-write locks ([Shared]), counting semaphores ([Permits]), pools that an
-// operator can resize ([Pool]), leader election ([Client.Lead]), atomic acquisition of several locks
-// ([Client.LockAll]) and watches ([Client.Watch]).
+// operator can resize ([Pool]), leader election ([Client.Lead]), partitions that a fleet shares
+// ([Client.Divide]), atomic acquisition of several locks ([Client.LockAll]) and watches ([Client.Watch]).
 //
 // # Guarantees
 //

@@ -251,6 +251,10 @@ var rules = []rule{
 		ours: []string{api, named, "dlm/client/engine/internal/"}, theirs: []string{protobuf}, pure: true,
 	},
 	{
+		pkg: "dlm/client/internal/fleet", why: "a fleet's member decides here, and Client.Divide carries it out",
+		ours: []string{api}, pure: true,
+	},
+	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
 		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, deadlock, jwttext, labels, named, reach, refusal, samefile, slewed, steady, testhook, textfile},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},

@@ -1,0 +1,13 @@
+// Package fleet makes the decisions of one member of a fleet, by the convention in docs/protocol.md. It
+// has no clock and does no I/O. Client.Divide reports events to it, and carries out its steps.
+//
+// [Lookups] decides when to look the members up. [Share] turns the result into a number of partitions.
+// [Claims] decides which acquires to start or cancel, and which work to stop, to have that many.
+//
+// Times are durations since any origin at or before the first call.
+package fleet
+
+import "time"
+
+// Pause is the wait before anything that has failed, was lost or has returned is started again.
+const Pause = time.Second
