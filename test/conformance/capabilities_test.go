@@ -42,6 +42,7 @@ const (
 	hasCertificates
 	queuesBehindOwn
 	callsLibc
+	hasFleets
 
 	everyFeature capability = 1<<iota - 1
 )
@@ -70,7 +71,8 @@ const (
 )
 
 // unreleased has what the drivers declare, but the last release's libraries lack.
-const unreleased = awaitsUnlocks | checksReleases | limitsWaits | repeatsReleases | sendsPoolTries | hasThreadLocks
+const unreleased = awaitsUnlocks | checksReleases | limitsWaits | repeatsReleases | sendsPoolTries | hasThreadLocks |
+	hasFleets
 
 var capabilityNames = map[string]capability{
 	"wait":               hasWaits,
@@ -97,6 +99,7 @@ var capabilityNames = map[string]capability{
 	"certificates":       hasCertificates,
 	"behind-own":         queuesBehindOwn,
 	"libc":               callsLibc,
+	"fleets":             hasFleets,
 	"http":               speaksHTTP,
 	"stream":             speaksStream,
 	"managed-sessions":   managesSessions,
@@ -147,11 +150,15 @@ var featureOfOp = map[string]capability{
 	"append": hasAppends, "appends": hasAppends, "finish": ordersWrites,
 	"read": hasFiles, "list": hasFiles, "delete": hasFiles,
 	"lookup": hasLookups, "check": hasLookups,
+	"divide": hasFleets, "leave": hasFleets, "divided": hasFleets,
 }
 
 // featuresOf returns what a driver must have declared to get a command.
 func featuresOf(c protocol.Command) capability {
 	all := featureOfOp[c.Op]
+	if all == hasFleets {
+		return all // its permits and wait are not those of an acquire
+	}
 	for feature, used := range map[capability]bool{
 		hasWaits:              c.Wait != nil,
 		hasTimeouts:           c.RetryFor > 0,

@@ -99,6 +99,9 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 		if sc.name == "old-server" && *released != "" {
 			continue // a release serves the formats of its own servers
 		}
+		if sc.needs.has(hasFleets) && len(s.librariesWith(hasFleets)) == 0 {
+			continue
+		}
 		jobs = append(jobs, job{name: "all/" + sc.name, play: sc.play})
 	}
 	for _, sc := range selected {
