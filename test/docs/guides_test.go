@@ -33,8 +33,8 @@ var guides = map[string]func(guide){
 	"docs/operations.md": guide.operations,
 	"docs/pipelines.md":  guide.pipelines,
 	"docs/recovery.md":   guide.recovery,
+	"docs/security.md":   guide.teams,
 	"docs/stuck.md":      guide.stuck,
-	"docs/teams.md":      guide.teams,
 }
 
 // Every console block of docs/ shows what the programs print.
@@ -54,7 +54,7 @@ func TestGuides(t *testing.T) {
 			run = guide.all
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
-			if page == "docs/teams.md" || page == "docs/operations.md" {
+			if page == "docs/security.md" || page == "docs/operations.md" {
 				testsize.Slow(t)
 			}
 			t.Parallel()

@@ -6,8 +6,8 @@ import (
 	"dlm/internal/acl"
 )
 
-// teams follows the guide in two terminals: the operator's, and that of a team member who has only
-// the three files that the guide hands out.
+// teams follows the steps that add a team, in two terminals: the operator's, and that of a team
+// member who has only the three files that the operator hands out.
 func (g guide) teams() {
 	needsPrograms(g.t, "curl", "jq")
 	if len(g.transcripts) != 5 {

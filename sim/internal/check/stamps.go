@@ -7,8 +7,8 @@ import (
 	"dlm/sim/internal/observe"
 )
 
-// stampChecker holds every answer, read and notice to the rules under "Clock samples" in
-// docs/guarantees.md (G2). It judges the servers, whatever a client makes of a stamp.
+// stampChecker holds every answer, read and notice to the rules for clock samples in
+// docs/protocol.md (R1). It judges the servers, whatever a client makes of a stamp.
 type stampChecker struct {
 	*Suite
 	stampAt   map[uint64]uint64 // of the committed batches, by index
