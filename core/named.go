@@ -127,8 +127,11 @@ func (c *Core) markSlots(h *hold, ending *dlmv1.Ending) {
 		p.named.clean = p.named.clean.Or(h.occupies())
 	}
 	if ending.Disable && c.mayAcquireAgain(h) {
-		inService := h.occupies().And(p.named.queue.InService()) // an operator's reason stays
-		c.poolEvent(h.session, p.name, c.disableSlots(h.session, p, inService, ending.Why))
+		slots := h.occupies()
+		if c.version < Version11 { // an operator's reason stays
+			slots = slots.And(p.named.queue.InService())
+		}
+		c.poolEvent(h.session, p.name, c.addReason(h.session, p, slots, ending.Why).text)
 	}
 }
 

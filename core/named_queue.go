@@ -1,6 +1,8 @@
 package core
 
 import (
+	"math/bits"
+
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core/internal/claims"
 	"dlm/core/internal/invariant"
@@ -117,20 +119,38 @@ func (c *Core) nextGrantable(n *namedSlots, l *lock) *waiter {
 // assignNamed gives a new hold its slots, and marks them dirty. id is that of its waiter.
 func (c *Core) assignNamed(n *namedSlots, h *hold, id uint64) {
 	if d := h.options.demand(); !d.Exclusive() {
-		var lowest inventory.Set
-		missing := d.Weight
-		for number := range n.usable(d).Without(c.unavailable(n, h.lock, id)).All() {
-			lowest.Add(number)
-			if missing--; missing == 0 {
-				break
-			}
+		free := n.usable(d).Without(c.unavailable(n, h.lock, id))
+		if free.Len() < d.Weight {
+			const format = "the pool %q is granted to hold %d, but lacks %d slots"
+			panic(invariant.Broken(format, h.lock.name, h.token, d.Weight-free.Len()))
 		}
-		if missing > 0 {
-			panic(invariant.Broken("the pool %q is granted to hold %d, but lacks %d slots", h.lock.name, h.token, missing))
-		}
-		h.options.slots = n.describe(lowest)
+		h.options.slots = n.describe(inARow(free, c.firstChoice(h.token, free.Len()), d.Weight))
 	}
 	n.clean = n.clean.Without(h.occupies())
+}
+
+// firstChoice returns at which of the free matches a grant begins. It varies, so that devices wear
+// evenly, and a job that has failed on one usually gets another. A multiplicative hash needs no state,
+// and also spreads tokens that grow in fixed steps.
+func (c *Core) firstChoice(token, free uint64) uint64 {
+	if c.version < Version11 {
+		return 0
+	}
+	const goldenRatio = 0x9e3779b97f4a7c15
+	first, _ := bits.Mul64(token*goldenRatio, free)
+	return first
+}
+
+// inARow returns n members of a set, from the one with the index first. The lowest follows the highest.
+func inARow(set inventory.Set, first, n uint64) (chosen inventory.Set) {
+	index, all := uint64(0), set.Len()
+	for number := range set.All() {
+		if (index+all-first)%all < n {
+			chosen.Add(number)
+		}
+		index++
+	}
+	return chosen
 }
 
 // notifyWanted is notifyContended for a named pool, in which only the holds that a waiter matches are
@@ -160,7 +180,7 @@ func (e *explainer) namedObstacle(n *namedSlots, w *waiter) *dlmv1.Obstacle {
 	occupied := e.c.occupied(l)
 	own, needed := n.shortfall(d, occupied), n.usable(d)
 	if own.missingSlots > 0 {
-		o.MissingSlots, o.Shortage = own.missingSlots, n.shortage(d)
+		o.MissingSlots, o.Shortage = own.missingSlots, e.c.pools.find(l.name).shortage(d)
 	}
 	if own == (shortfall{}) { // so the claim on a free slot is what matters
 		needed = needed.Without(occupied)

@@ -14,11 +14,11 @@ const (
 )
 
 // addShortages completes the description of a named pool.
-func (n *namedSlots) addShortages(info *dlmv1.PoolInfo) {
-	for d, waiters := range n.queue.Shortages() {
+func (p *pool) addShortages(info *dlmv1.PoolInfo) {
+	for d, waiters := range p.named.queue.Shortages() {
 		info.ShortWaiters += uint64(waiters)
 		if len(info.Shortages) < maxListedShortages {
-			info.Shortages = append(info.Shortages, n.shortage(d))
+			info.Shortages = append(info.Shortages, p.shortage(d))
 		} else {
 			info.UnlistedShortages++
 		}
@@ -26,11 +26,13 @@ func (n *namedSlots) addShortages(info *dlmv1.PoolInfo) {
 }
 
 // shortage describes the waiters with a demand that has too few matches in service.
-func (n *namedSlots) shortage(d claims.Demand) *dlmv1.Shortage {
+func (p *pool) shortage(d claims.Demand) *dlmv1.Shortage {
+	n := p.named
 	disabled := n.queue.Matches(d).Without(n.queue.InService())
 	s := &dlmv1.Shortage{
 		Selector: string(d.Selector), Needed: d.Weight, InService: n.usable(d).Len(),
 		Waiters: uint64(n.queue.Waiting(d)), Disabled: make([]uint64, 0, disabled.Len()),
+		Reasons: dlmv1.ListReasons(p.disabled, disabled.Has),
 	}
 	if d.Below < anySlot {
 		s.SlotsBelow = d.Below

@@ -93,7 +93,7 @@ func BenchmarkShortages(b *testing.B) {
 	p.want(p.do(p.waiting[0], all), ok)
 	for b.Loop() {
 		info := &dlmv1.PoolInfo{}
-		if p.c.namedOf("p").addShortages(info); info.ShortWaiters != 10_000 {
+		if p.c.pools.find("p").addShortages(info); info.ShortWaiters != 10_000 {
 			b.Fatalf("got %v", info)
 		}
 	}

@@ -113,12 +113,12 @@ func TestOnlyACleanReleaseCleans(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			x, s := newLab(t)
-			x.end(s, x.do(s, fromPool(0, 1)), clean)
-			grant := x.do(s, fromPool(0, 1))
+			x.end(s, x.do(s, selecting("name=a", 1)), clean)
+			grant := x.do(s, selecting("name=a", 1))
 			x.wantNames(grant.Slots, "0a")
 			test.end(x, s, grant)
 			x.entry(60 * second)
-			x.wantNames(x.do(x.open(2), fromPool(0, 1)).GetSlots(), test.want)
+			x.wantNames(x.do(x.open(2), selecting("name=a", 1)).GetSlots(), test.want)
 		})
 	}
 }
@@ -155,11 +155,11 @@ func TestApplyKeepsNumbersAndMarks(t *testing.T) {
 
 func TestHeldSlotIsNotEdited(t *testing.T) {
 	for name, hold := range map[string]func(x *table, s uint64){
-		"held":      func(x *table, s uint64) { x.do(s, fromPool(0, 1)) },
+		"held":      func(x *table, s uint64) { x.do(s, selecting("name=a", 1)) },
 		"exclusive": func(x *table, s uint64) { x.do(s, exclusive("p")) },
-		"kept":      func(x *table, s uint64) { x.end(s, x.do(s, fromPool(0, 1)), &dlmv1.Ending{KeepNanos: second}) },
+		"kept":      func(x *table, s uint64) { x.end(s, x.do(s, selecting("name=a", 1)), &dlmv1.Ending{KeepNanos: second}) },
 		"revoked": func(x *table, s uint64) {
-			x.do(s, fromPool(0, 1))
+			x.do(s, selecting("name=a", 1))
 			x.do(s, &dlmv1.Revoke{Lock: "p"})
 		},
 	} {

@@ -22,6 +22,9 @@ func (c *Core) checkChangePool(m *dlmv1.ChangePool) rejection {
 	if f := checkSlotLists(m); f.reason != dlmv1.Reason_REASON_OK {
 		return f
 	}
+	if f := checkReasonFields(m); f.reason != dlmv1.Reason_REASON_OK {
+		return f
+	}
 	namesSlot := m.Kind == dlmv1.ChangePool_KIND_DISABLE || m.Kind == dlmv1.ChangePool_KIND_ENABLE
 	switch {
 	case m.Kind < dlmv1.ChangePool_KIND_SET_SIZE || m.Kind > dlmv1.ChangePool_KIND_APPLY:
@@ -35,7 +38,7 @@ func (c *Core) checkChangePool(m *dlmv1.ChangePool) rejection {
 		return invalid("%v takes no size", m.Kind)
 	case (m.Slot != 0 || m.ListsSlots()) && !namesSlot:
 		return invalid("%v takes no slot", m.Kind)
-	case m.Why != "" && m.Kind != dlmv1.ChangePool_KIND_DISABLE:
+	case m.Why != "" && m.Kind != dlmv1.ChangePool_KIND_DISABLE && m.Removes != dlmv1.ChangePool_REMOVES_WHY:
 		return invalid("%v takes no reason", m.Kind)
 	case m.Kind == dlmv1.ChangePool_KIND_APPLY:
 		return checkInventory(m)
@@ -72,22 +75,51 @@ func checkSlotLists(m *dlmv1.ChangePool) rejection {
 	return rejection{}
 }
 
+func checkReasonFields(m *dlmv1.ChangePool) rejection {
+	enables, lists := m.Kind == dlmv1.ChangePool_KIND_ENABLE, m.Slot != 0 || m.ListsSlots()
+	switch {
+	case m.Removes < dlmv1.ChangePool_REMOVES_ALL || m.Removes > dlmv1.ChangePool_REMOVES_ONLY:
+		return invalid("unknown choice of reasons %d", m.Removes)
+	case !enables && (m.WholePool || m.Removes != dlmv1.ChangePool_REMOVES_ALL):
+		return invalid("%v takes neither whole_pool nor removes", m.Kind)
+	case m.WholePool && (lists || m.Selector != ""), m.Selector != "" && lists:
+		return invalid("a change takes either slots, a selector or the whole pool")
+	case m.Selector == "":
+		return rejection{}
+	case !enables && m.Kind != dlmv1.ChangePool_KIND_DISABLE:
+		return invalid("%v takes no selector", m.Kind)
+	}
+	if err := inventory.Selector(m.Selector).Check(); err != nil {
+		return invalid("%v", err)
+	}
+	return rejection{}
+}
+
+// poolEdit is what a change has done to a pool's record.
+type poolEdit struct {
+	text  string        // "" if nothing has changed
+	slots inventory.Set // those whose reasons have changed
+}
+
 // changePool applies a change, and then serves the queue, in the same entry.
 func (c *Core) changePool(s *session, seq uint64, op *dlmv1.ChangePool) *dlmv1.Answer {
 	if op.Kind == dlmv1.ChangePool_KIND_APPLY {
 		return c.applyInventory(s, seq, op)
 	}
-	change, f := c.editPool(s, op)
+	edit, f := c.editPool(s, op)
 	if f.reason != dlmv1.Reason_REASON_OK {
 		return c.reject(s, seq, f)
 	}
 	rejected := uint64(0)
-	if change != "" {
-		c.poolEvent(s, op.Pool, change)
+	if edit.text != "" {
+		c.poolEvent(s, op.Pool, edit.text)
 		rejected = c.reviseQueue(op.Pool, op.Kind)
 	}
 	a := c.reply(s, seq, dlmv1.Reason_REASON_OK)
 	a.Length = rejected
+	if c.version >= Version11 {
+		a.Slots = rangesOf(edit.slots)
+	}
 	return a
 }
 
@@ -98,22 +130,23 @@ func (c *Core) poolEvent(by *session, name, change string) {
 	}
 }
 
-// editPool changes the pool's record. It describes the change, or returns "" if there was none.
-func (c *Core) editPool(s *session, op *dlmv1.ChangePool) (change string, f rejection) {
-	p := c.pools.find(op.Pool)
-	switch {
+// editPool changes the pool's record.
+func (c *Core) editPool(s *session, op *dlmv1.ChangePool) (edit poolEdit, f rejection) {
+	switch p := c.pools.find(op.Pool); {
 	case op.Kind == dlmv1.ChangePool_KIND_REMOVE:
-		return c.removePool(op.Pool)
+		edit.text, f = c.removePool(op.Pool)
 	case op.Kind == dlmv1.ChangePool_KIND_SET_SIZE && p == nil:
-		return c.definePool(op.Pool, op.Size)
+		edit.text, f = c.definePool(op.Pool, op.Size)
 	case p == nil:
-		return "", noPool(op.Pool)
+		f = noPool(op.Pool)
 	case op.Kind == dlmv1.ChangePool_KIND_SET_SIZE && p.named != nil:
-		return "", invalid("a named pool has the size of its inventory; use 'dlm pools apply', or disable slots")
+		f = invalid("a named pool has the size of its inventory; use 'dlm pools apply', or disable slots")
 	case op.Kind == dlmv1.ChangePool_KIND_SET_SIZE:
-		return p.resize(op.Size), f
+		edit.text = p.resize(op.Size)
+	default:
+		return c.changeService(s, p, op)
 	}
-	return c.changeService(s, p, op)
+	return edit, f
 }
 
 func (c *Core) definePool(name string, size uint64) (change string, f rejection) {

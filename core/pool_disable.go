@@ -2,35 +2,41 @@ package core
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/core/internal/permission"
 	"dlm/internal/inventory"
 )
 
 // changeService applies a KIND_DISABLE or KIND_ENABLE to all of its slots, or to none.
-func (c *Core) changeService(s *session, p *pool, op *dlmv1.ChangePool) (change string, f rejection) {
+func (c *Core) changeService(s *session, p *pool, op *dlmv1.ChangePool) (poolEdit, rejection) {
 	slots, f := p.slotsOf(op)
-	switch {
-	case f.reason != dlmv1.Reason_REASON_OK:
-		return "", f
-	case op.Kind == dlmv1.ChangePool_KIND_ENABLE:
-		return c.enableSlots(p, slots), f
+	if f.reason != dlmv1.Reason_REASON_OK {
+		return poolEdit{}, f
+	}
+	if op.Kind == dlmv1.ChangePool_KIND_ENABLE {
+		return c.removeReasons(p, slots, op)
 	}
 	n, added := c.pools.disabledSlots(), slots.Without(p.disabledSet()).Len()
 	if p.named == nil && n+added > dlmv1.MaxDisabledSlots {
 		const format = "too many disabled slots: all pools together have %d, and the limit is %d"
-		return "", limitReached(dlmv1.MaxDisabledSlots, format, n)
+		return poolEdit{}, limitReached(dlmv1.MaxDisabledSlots, format, n)
 	}
-	return c.disableSlots(s, p, slots, op.Why), f
+	if f := p.mayAddReason(slots, op.Why); f.reason != dlmv1.Reason_REASON_OK {
+		return poolEdit{}, f
+	}
+	return c.addReason(s, p, slots, op.Why), f
 }
 
-// slotsOf returns the slots that a change lists.
+// slotsOf returns the slots that a change is about.
 func (p *pool) slotsOf(op *dlmv1.ChangePool) (slots inventory.Set, f rejection) {
-	if !op.ListsSlots() {
+	switch {
+	case op.WholePool:
+		return p.disabledSet(), f
+	case op.Selector != "":
+		return p.selected(inventory.Selector(op.Selector))
+	case !op.ListsSlots():
 		slots.Add(int(op.Slot))
 	}
 	for _, n := range op.Slots {
@@ -56,49 +62,26 @@ func (p *pool) slotsOf(op *dlmv1.ChangePool) (slots inventory.Set, f rejection) 
 	return slots, f
 }
 
+func (p *pool) selected(selector inventory.Selector) (slots inventory.Set, f rejection) {
+	if p.named == nil {
+		return slots, invalid("the pool's slots have no names or attributes to select; 'dlm pools apply' adds them")
+	}
+	for n := range p.named.inventory.Present().All() {
+		if selector.Matches(p.named.inventory.At(n)) {
+			slots.Add(n)
+		}
+	}
+	if slots.Empty() {
+		f = rejectionf(dlmv1.Reason_REASON_NOT_FOUND, "no slot of the pool matches %q", selector)
+	}
+	return slots, f
+}
+
 func (p *pool) disabledSet() (slots inventory.Set) {
 	for _, d := range p.disabled {
 		slots.Add(int(d.Slot))
 	}
 	return slots
-}
-
-func (c *Core) enableSlots(p *pool, slots inventory.Set) (change string) {
-	slots = slots.And(p.disabledSet())
-	if slots.Empty() {
-		return ""
-	}
-	p.disabled = slices.DeleteFunc(p.disabled, func(d *dlmv1.DisabledSlot) bool { return slots.Has(d.Slot) })
-	p.updateClaims()
-	c.distrust(p.named, slots)
-	return p.slotsText(slots) + " enabled"
-}
-
-func (c *Core) disableSlots(s *session, p *pool, slots inventory.Set, why string) (change string) {
-	label := strings.Clone(strings.ToValidUTF8(s.label[:min(len(s.label), dlmv1.MaxSlotTextBytes)], ""))
-	var changed inventory.Set
-	for n := range slots.All() {
-		at, found := p.searchDisabled(uint64(n))
-		switch {
-		case !found:
-			p.disabled = slices.Insert(p.disabled, at, nil)
-		case why == "" || why == p.disabled[at].Why:
-			continue
-		}
-		p.disabled[at] = &dlmv1.DisabledSlot{
-			Slot: uint64(n), Why: why, ByLabel: label, ByWho: permission.ClientName(s.who), UnixMillis: c.date(),
-		}
-		changed.Add(n)
-	}
-	if changed.Empty() {
-		return ""
-	}
-	p.updateClaims()
-	change = p.slotsText(changed) + " disabled"
-	if why != "" {
-		change += ": " + why
-	}
-	return change
 }
 
 // slotsText lists slots in a message, by name if they have one.

@@ -43,12 +43,14 @@ func rangesOf(slots inventory.Set) (ranges []*dlmv1.SlotRange) {
 }
 
 func (c *Core) poolInfo(p *pool) *dlmv1.PoolInfo {
-	info := &dlmv1.PoolInfo{Pool: p.name, Size: p.size, InService: p.inService(anySlot), Disabled: slices.Clone(p.disabled)}
+	info := &dlmv1.PoolInfo{Pool: p.name, Size: p.size, InService: p.inService(anySlot), Disabled: p.describeDisabled()}
 	if p.named != nil {
 		info.Named = true
 		info.Vacant = rangesOf(inventory.Below(p.size).Without(p.named.inventory.Present()))
-		p.named.addShortages(info)
+		p.addShortages(info)
 		c.scanned += uint64(p.named.queue.Groups())
+	} else {
+		info.DisabledReasons = p.reasonsBelow(anySlot)
 	}
 	l := c.locks.byName[p.name]
 	if l == nil {

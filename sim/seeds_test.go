@@ -105,7 +105,8 @@ func TestNamedSlots(t *testing.T) {
 	for _, check := range []string{
 		"G7 passes a waiter", "G6 clean slots", "G1 disabled by the holder", "G6 reentry by selector",
 		"G1 selected by comparison", "G1 edited under an exclusive hold", "G5 restore of clean slots",
-		"G6 dirty after a change", "G6 number passes to another name", "G6 shortages",
+		"G6 dirty after a change", "G6 number passes to another name", "G6 shortages", "G6 spread grants",
+		"G1 disabled after a drain", "G1 disabled by the holder in a drain", "G6 enable among several reasons",
 	} {
 		if total.Checks[check] == 0 {
 			t.Errorf("seeds %v never check %q", seeds, check)

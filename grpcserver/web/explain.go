@@ -19,6 +19,8 @@ type obstacle struct {
 	MissingSlotsAhead uint64  `json:"missing_slots_ahead,omitempty" doc:"The same for the waiter in behind."`
 
 	Shortage *shortage `json:"shortage,omitempty" doc:"In a named pool, the cause of missing_slots."`
+
+	DisabledReasons []string `json:"disabled_reasons,omitempty" doc:"In a pool without names, with missing_slots: up to 3 different reasons of the disabled slots."`
 }
 
 func explainedWaiterOf(w *dlmv1.Waiter, why *dlmv1.WaitExplanation, stamp uint64) party {
@@ -44,7 +46,7 @@ func obstacleOf(o *dlmv1.Obstacle, stamp uint64) obstacle {
 		Lock: o.GetLock(), Holders: []party{}, UnlistedHolders: o.GetUnlistedHolders(),
 		DelaySecs: secs(stamp, o.GetDelayedUntil()), OnlyBehind: o.GetOnlyBehind(),
 		MissingSlots: o.GetMissingSlots(), MissingSlotsAhead: o.GetMissingSlotsAhead(),
-		Shortage: shortageOf(o.GetShortage()),
+		Shortage: shortageOf(o.GetShortage()), DisabledReasons: o.GetDisabledReasons(),
 	}
 	if o.GetBehind() != nil {
 		v.Behind = new(waiterOf(o.GetBehind(), stamp))

@@ -68,7 +68,7 @@ type party struct {
 func lockOf(l *dlmv1.LockInfo, stamp uint64) lockInfo {
 	v := lockInfo{
 		Lock: l.GetLock(), Holders: []party{}, Waiters: []party{}, Permits: l.GetPermits(), Taken: l.GetTaken(),
-		DelaySecs: secs(stamp, l.GetDelayedUntil()), More: l.GetMore(), Pool: poolOf(l.GetPool()),
+		DelaySecs: secs(stamp, l.GetDelayedUntil()), More: l.GetMore(), Pool: poolInLock(l.GetPool()),
 		UnlistedHolders: l.GetUnlistedHolders(), UnlistedWaiters: l.GetUnlistedWaiters(),
 	}
 	for _, x := range l.GetHolders() {
@@ -223,7 +223,7 @@ type statusOut struct {
 	Caller    string `json:"caller,omitempty" doc:"Name under which the caller is authenticated."`
 	QuietMS   uint64 `json:"quiet_ms,omitempty" doc:"How much longer a restored or recovered cluster grants no locks."`
 
-	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover, upgrade_wait, batch, endings, batch_also, batch_delete, pools and named_slots. Servers that lack this field have none of them."`
+	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover, upgrade_wait, batch, endings, batch_also, batch_delete, pools, named_slots, comparisons and slot_reasons. Servers that lack this field have none of them."`
 }
 
 func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/internal/holdend"
 )
 
 type poolInfo struct {
@@ -17,6 +16,8 @@ type poolInfo struct {
 	Waiters   uint64         `json:"waiters" doc:"Number of waiting acquires."`
 	Exclusive bool           `json:"exclusive,omitempty" doc:"True if an exclusive hold has the whole pool."`
 	Disabled  []disabledSlot `json:"disabled" doc:"Disabled slots, in ascending order. Within a lock, they have only their numbers."`
+
+	DisabledReasons []string `json:"disabled_reasons,omitempty" doc:"In a pool without names, up to 3 different reasons of the disabled slots below the size."`
 
 	MissingSlots uint64 `json:"missing_slots,omitempty" doc:"Number of slots that the next waiter needs beyond those in service for it."`
 	Blocked      bool   `json:"blocked,omitempty" doc:"True if the pool has shortages, or if slots are free, but none is granted because of missing_slots."`
@@ -38,6 +39,7 @@ type shortage struct {
 	Waiters       uint64   `json:"waiters" doc:"Number of these waiters."`
 	Disabled      []uint64 `json:"disabled" doc:"The matching slots that are disabled, in ascending order."`
 	DisabledNames []string `json:"disabled_names" doc:"The names of the first 10 of those."`
+	Reasons       []string `json:"reasons,omitempty" doc:"Up to 3 different reasons for which they are disabled."`
 }
 
 // shortageOf returns nil if there is none.
@@ -47,16 +49,8 @@ func shortageOf(s *dlmv1.Shortage) *shortage {
 	}
 	return &shortage{
 		Selector: s.GetSelector(), SlotsBelow: s.GetSlotsBelow(), Needed: s.GetNeeded(), InService: s.GetInService(),
-		Waiters: s.GetWaiters(), Disabled: s.GetDisabled(), DisabledNames: s.GetDisabledNames(),
+		Waiters: s.GetWaiters(), Disabled: s.GetDisabled(), DisabledNames: s.GetDisabledNames(), Reasons: s.GetReasons(),
 	}
-}
-
-type disabledSlot struct {
-	Slot     uint64 `json:"slot" doc:"Slot number. It may lie beyond the size."`
-	Why      string `json:"why,omitempty" doc:"The operator's explanation."`
-	By       string `json:"by,omitempty" doc:"Label of the session that disabled the slot."`
-	ByClient string `json:"by_client,omitempty" doc:"Authenticated principal of that session."`
-	Since    string `json:"since,omitempty" doc:"Time of that change by the leader's clock, in RFC 3339. Absent if unknown."`
 }
 
 // poolOf returns nil for a lock that is not a pool.
@@ -69,17 +63,14 @@ func poolOf(p *dlmv1.PoolInfo) *poolInfo {
 		Draining: p.GetDraining(), Waiters: p.GetWaiters(), Exclusive: p.GetExclusive(),
 		Held: append([]uint64{}, dlmv1.SlotNumbers(p.GetHeld())...), Disabled: []disabledSlot{},
 		MissingSlots: p.GetMissingSlots(), Blocked: p.Blocked(),
-		UnlistedShortages: p.GetUnlistedShortages(), ShortWaiters: p.GetShortWaiters(),
+		UnlistedShortages: p.GetUnlistedShortages(), ShortWaiters: p.GetShortWaiters(), DisabledReasons: p.GetDisabledReasons(),
 		Named: p.GetNamed(), Inventory: namedSlotsOf(p.GetInventory()), Vacant: dlmv1.SlotNumbers(p.GetVacant()),
 	}
 	for _, s := range p.GetShortages() {
 		v.Shortages = append(v.Shortages, shortageOf(s))
 	}
 	for _, d := range p.GetDisabled() {
-		v.Disabled = append(v.Disabled, disabledSlot{
-			Slot: d.GetSlot(), Why: d.GetWhy(), By: d.GetByLabel(), ByClient: d.GetByWho(),
-			Since: holdend.Date(d.GetUnixMillis()),
-		})
+		v.Disabled = append(v.Disabled, disabledSlotOf(d))
 	}
 	return v
 }
@@ -168,21 +159,11 @@ type setPoolIn struct {
 	poolChangeIn
 }
 
-type slotIn struct {
-	Slot  *number   `json:"slot" doc:"Slot number, from 0 to 999. Unless the pool is named, it may lie beyond the size. Required without slots and names."`
-	Slots []*number `json:"slots" doc:"Instead of slot: the numbers of several slots, which all change at once. It needs the feature named_slots."`
-	Names []string  `json:"names" doc:"Like slots, and in addition to them, by name."`
-	poolChangeIn
-}
-
-type disableSlotIn struct {
-	slotIn
-	Why string `json:"why" doc:"Explanation of up to 256 bytes. Without one, an earlier explanation stays."`
-}
-
 type poolChangeOut struct {
 	Pool     string `json:"pool" doc:"Pool name."`
 	Rejected uint64 `json:"rejected_waiters" doc:"Number of waiting acquires that this request has rejected, because the pool cannot serve them any more."`
+
+	Changed []uint64 `json:"changed,omitempty" doc:"For disable and enable, with the feature slot_reasons: the slots whose reasons this request has changed, if any."`
 }
 
 func (h *Handler) setPool(c *call, in *setPoolIn) (*poolChangeOut, error) {
@@ -192,35 +173,8 @@ func (h *Handler) setPool(c *call, in *setPoolIn) (*poolChangeOut, error) {
 	return h.changePool(c, in.By, &dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_SET_SIZE, Size: uint64(*in.Size)})
 }
 
-func (h *Handler) disableSlot(c *call, in *disableSlotIn) (*poolChangeOut, error) {
-	return h.changeSlot(c, &in.slotIn, &dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Why: in.Why})
-}
-
-func (h *Handler) enableSlot(c *call, in *slotIn) (*poolChangeOut, error) {
-	return h.changeSlot(c, in, &dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_ENABLE})
-}
-
 func (h *Handler) removePool(c *call, in *poolChangeIn) (*poolChangeOut, error) {
 	return h.changePool(c, in.By, &dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_REMOVE})
-}
-
-func (h *Handler) changeSlot(c *call, in *slotIn, op *dlmv1.ChangePool) (*poolChangeOut, error) {
-	op.Names = in.Names
-	for _, n := range in.Slots {
-		if n == nil {
-			return nil, invalid("slots must have only numbers, not null")
-		}
-		op.Slots = append(op.Slots, uint64(*n))
-	}
-	switch {
-	case in.Slot == nil && !op.ListsSlots():
-		return nil, invalid("slot is required, unless slots or names lists some; the first slot is 0")
-	case in.Slot != nil && op.ListsSlots():
-		return nil, invalid("slot cannot be combined with slots or names")
-	case in.Slot != nil:
-		op.Slot = uint64(*in.Slot)
-	}
-	return h.changePool(c, in.By, op)
 }
 
 func (h *Handler) changePool(c *call, by string, op *dlmv1.ChangePool) (*poolChangeOut, error) {
@@ -229,5 +183,5 @@ func (h *Handler) changePool(c *call, by string, op *dlmv1.ChangePool) (*poolCha
 	if err != nil {
 		return nil, err
 	}
-	return &poolChangeOut{Pool: c.name, Rejected: a.GetLength()}, nil
+	return &poolChangeOut{Pool: c.name, Rejected: a.GetLength(), Changed: dlmv1.SlotNumbers(a.GetSlots())}, nil
 }

@@ -137,6 +137,14 @@ type PoolChange struct {
 	Enable bool     `json:",omitempty"`
 	Slots  []uint64 `json:",omitempty"`
 	Names  []string `json:",omitempty"`
+	// Selector or WholePool chooses the slots instead.
+	Selector  string `json:",omitempty"`
+	WholePool bool   `json:",omitempty"`
+	// Why is the reason to add. With ByWhy, an enable removes only that one.
+	Why   string `json:",omitempty"`
+	ByWhy bool   `json:",omitempty"`
+	// OnlyReason fails an enable if a slot has several reasons.
+	OnlyReason bool `json:",omitempty"`
 }
 
 // Device is a named slot.

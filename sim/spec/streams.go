@@ -43,4 +43,5 @@ const (
 	StreamSafeguards
 	StreamDeletions
 	StreamWaitGrace
+	StreamPoolDrains
 )

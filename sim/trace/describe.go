@@ -56,6 +56,12 @@ func describeRequest(r *dlmv1.Request) string {
 		if p.ListsSlots() {
 			s += fmt.Sprint(", ", p.GetSlots(), p.GetNames())
 		}
+		if p.NeedsReasons() {
+			s += fmt.Sprintf(", %v, selector %q, whole pool %t", p.GetRemoves(), p.GetSelector(), p.GetWholePool())
+		}
+		if p.GetWhy() != "" {
+			s += fmt.Sprintf(", why %q", p.GetWhy())
+		}
 		for _, slot := range p.GetInventory() {
 			s += fmt.Sprintf(", %s (%s)", slot.GetName(), slot.GetAttributes())
 		}

@@ -294,9 +294,12 @@ const (
 	ChangePool_KIND_UNSPECIFIED ChangePool_Kind = 0
 	// Defines the pool if necessary. That fails with REASON_IN_USE if a shared hold has no slots.
 	ChangePool_KIND_SET_SIZE ChangePool_Kind = 1
-	// The slot may lie beyond the size, and stays disabled whatever the size becomes.
+	// Adds the reason `why` to slots. A slot is disabled while it has a reason, whatever the size becomes,
+	// and may lie beyond the size. Fails with REASON_LIMIT if a slot has 4 other reasons.
+	// Before version 11 a slot has one reason, which a `why` that is not empty replaces.
 	ChangePool_KIND_DISABLE ChangePool_Kind = 2
-	ChangePool_KIND_ENABLE  ChangePool_Kind = 3
+	// Removes the reasons that `removes` chooses.
+	ChangePool_KIND_ENABLE ChangePool_Kind = 3
 	// Fails with REASON_IN_USE while the pool has holders or waiters.
 	ChangePool_KIND_REMOVE ChangePool_Kind = 4
 	// Replaces the inventory, and defines the pool if necessary. A name keeps its number, and stays disabled.
@@ -352,6 +355,57 @@ func (ChangePool_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17, 0}
 }
 
+type ChangePool_Removes int32
+
+const (
+	ChangePool_REMOVES_ALL ChangePool_Removes = 0
+	// The reason `why`, from the slots that have it.
+	ChangePool_REMOVES_WHY ChangePool_Removes = 1
+	// Each slot's only reason. Fails with REASON_INVALID if a slot has several.
+	ChangePool_REMOVES_ONLY ChangePool_Removes = 2
+)
+
+// Enum value maps for ChangePool_Removes.
+var (
+	ChangePool_Removes_name = map[int32]string{
+		0: "REMOVES_ALL",
+		1: "REMOVES_WHY",
+		2: "REMOVES_ONLY",
+	}
+	ChangePool_Removes_value = map[string]int32{
+		"REMOVES_ALL":  0,
+		"REMOVES_WHY":  1,
+		"REMOVES_ONLY": 2,
+	}
+)
+
+func (x ChangePool_Removes) Enum() *ChangePool_Removes {
+	p := new(ChangePool_Removes)
+	*p = x
+	return p
+}
+
+func (x ChangePool_Removes) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangePool_Removes) Descriptor() protoreflect.EnumDescriptor {
+	return file_dlm_v1_dlm_proto_enumTypes[4].Descriptor()
+}
+
+func (ChangePool_Removes) Type() protoreflect.EnumType {
+	return &file_dlm_v1_dlm_proto_enumTypes[4]
+}
+
+func (x ChangePool_Removes) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangePool_Removes.Descriptor instead.
+func (ChangePool_Removes) EnumDescriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17, 1}
+}
+
 type Notice_Kind int32
 
 const (
@@ -391,11 +445,11 @@ func (x Notice_Kind) String() string {
 }
 
 func (Notice_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_dlm_v1_dlm_proto_enumTypes[4].Descriptor()
+	return file_dlm_v1_dlm_proto_enumTypes[5].Descriptor()
 }
 
 func (Notice_Kind) Type() protoreflect.EnumType {
-	return &file_dlm_v1_dlm_proto_enumTypes[4]
+	return &file_dlm_v1_dlm_proto_enumTypes[5]
 }
 
 func (x Notice_Kind) Number() protoreflect.EnumNumber {
@@ -462,11 +516,11 @@ func (x EndedHold_End) String() string {
 }
 
 func (EndedHold_End) Descriptor() protoreflect.EnumDescriptor {
-	return file_dlm_v1_dlm_proto_enumTypes[5].Descriptor()
+	return file_dlm_v1_dlm_proto_enumTypes[6].Descriptor()
 }
 
 func (EndedHold_End) Type() protoreflect.EnumType {
-	return &file_dlm_v1_dlm_proto_enumTypes[5]
+	return &file_dlm_v1_dlm_proto_enumTypes[6]
 }
 
 func (x EndedHold_End) Number() protoreflect.EnumNumber {
@@ -2151,12 +2205,19 @@ type ChangePool struct {
 	Size uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	// For KIND_DISABLE and KIND_ENABLE: 0 to 999.
 	Slot uint64 `protobuf:"varint,4,opt,name=slot,proto3" json:"slot,omitempty"`
-	// For KIND_DISABLE: an explanation of up to 256 bytes. If it is empty, an earlier one stays.
+	// For KIND_DISABLE and REMOVES_WHY: a reason of up to 256 bytes. The empty text is a reason too.
 	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	// Instead of `slot`: up to 1000 slots, by number and by name, which all change at once. In a named pool
 	// each must exist, or the change fails with REASON_NOT_FOUND.
 	Slots []uint64 `protobuf:"varint,6,rep,packed,name=slots,proto3" json:"slots,omitempty"`
 	Names []string `protobuf:"bytes,7,rep,name=names,proto3" json:"names,omitempty"`
+	// Instead of those, since version 11: the named slots that match, as in Acquire.selector. Fails with
+	// REASON_NOT_FOUND if none does.
+	Selector string `protobuf:"bytes,12,opt,name=selector,proto3" json:"selector,omitempty"`
+	// Instead of those, for KIND_ENABLE and since version 11: all slots.
+	WholePool bool `protobuf:"varint,13,opt,name=whole_pool,json=wholePool,proto3" json:"whole_pool,omitempty"`
+	// For KIND_ENABLE, since version 11.
+	Removes ChangePool_Removes `protobuf:"varint,14,opt,name=removes,proto3,enum=dlm.v1.ChangePool_Removes" json:"removes,omitempty"`
 	// The remaining fields are for KIND_APPLY. The inventory has 1 to 1000 slots.
 	Inventory []*ChangePool_Slot `protobuf:"bytes,8,rep,name=inventory,proto3" json:"inventory,omitempty"`
 	// Removes the slots that the inventory lacks. Otherwise they make it fail with REASON_INVALID.
@@ -2246,6 +2307,27 @@ func (x *ChangePool) GetNames() []string {
 		return x.Names
 	}
 	return nil
+}
+
+func (x *ChangePool) GetSelector() string {
+	if x != nil {
+		return x.Selector
+	}
+	return ""
+}
+
+func (x *ChangePool) GetWholePool() bool {
+	if x != nil {
+		return x.WholePool
+	}
+	return false
+}
+
+func (x *ChangePool) GetRemoves() ChangePool_Removes {
+	if x != nil {
+		return x.Removes
+	}
+	return ChangePool_REMOVES_ALL
 }
 
 func (x *ChangePool) GetInventory() []*ChangePool_Slot {
@@ -2983,7 +3065,8 @@ type Answer struct {
 	// There are more losses than `losses` lists. The client must not extend its lease from this
 	// answer, and session_deadline is 0. Acknowledge the listed losses and send another KeepAlive.
 	MoreLosses bool `protobuf:"varint,21,opt,name=more_losses,json=moreLosses,proto3" json:"more_losses,omitempty"`
-	// For an Acquire of a semaphore: the slots of the hold with `token`.
+	// For an Acquire of a semaphore: the slots of the hold with `token`. For KIND_DISABLE and KIND_ENABLE,
+	// since version 11: the slots whose reasons have changed.
 	Slots         []*SlotRange `protobuf:"bytes,22,rep,name=slots,proto3" json:"slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3177,7 +3260,7 @@ func (x *Answer) GetSlots() []*SlotRange {
 //
 // A semaphore's slots are numbered from 0 to permits - 1. A hold gets the lowest free ones, as many
 // as its weight, and keeps them for as long as it keeps its permits. A hold that was granted before
-// Batch.version 4 has none.
+// Batch.version 4 has none. Since version 11, a named pool spreads its grants over the free matches.
 type SlotRange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	First uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
@@ -5263,9 +5346,11 @@ type PoolInfo struct {
 	// The number of further shortages.
 	UnlistedShortages uint64 `protobuf:"varint,16,opt,name=unlisted_shortages,json=unlistedShortages,proto3" json:"unlisted_shortages,omitempty"`
 	// The number of waiters of all shortages.
-	ShortWaiters  uint64 `protobuf:"varint,17,opt,name=short_waiters,json=shortWaiters,proto3" json:"short_waiters,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ShortWaiters uint64 `protobuf:"varint,17,opt,name=short_waiters,json=shortWaiters,proto3" json:"short_waiters,omitempty"`
+	// In a pool without names: up to 3 different reasons of the disabled slots below the size.
+	DisabledReasons []string `protobuf:"bytes,18,rep,name=disabled_reasons,json=disabledReasons,proto3" json:"disabled_reasons,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PoolInfo) Reset() {
@@ -5417,6 +5502,13 @@ func (x *PoolInfo) GetShortWaiters() uint64 {
 	return 0
 }
 
+func (x *PoolInfo) GetDisabledReasons() []string {
+	if x != nil {
+		return x.DisabledReasons
+	}
+	return nil
+}
+
 // Shortage describes the waiters of a named pool that ask for the same, and have too few matches in
 // service. No release helps them, but enabling slots does. They delay no other waiter.
 type Shortage struct {
@@ -5433,7 +5525,9 @@ type Shortage struct {
 	// The names of the first 10 of those.
 	DisabledNames []string `protobuf:"bytes,6,rep,name=disabled_names,json=disabledNames,proto3" json:"disabled_names,omitempty"`
 	// As in Waiter.
-	SlotsBelow    uint64 `protobuf:"varint,7,opt,name=slots_below,json=slotsBelow,proto3" json:"slots_below,omitempty"`
+	SlotsBelow uint64 `protobuf:"varint,7,opt,name=slots_below,json=slotsBelow,proto3" json:"slots_below,omitempty"`
+	// Up to 3 different reasons of the disabled matches. The empty one is left out.
+	Reasons       []string `protobuf:"bytes,8,rep,name=reasons,proto3" json:"reasons,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5517,15 +5611,24 @@ func (x *Shortage) GetSlotsBelow() uint64 {
 	return 0
 }
 
+func (x *Shortage) GetReasons() []string {
+	if x != nil {
+		return x.Reasons
+	}
+	return nil
+}
+
 type DisabledSlot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Slot  uint64                 `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"`
-	Why   string                 `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
-	// The label (its first 256 bytes) and the principal of the session that disabled it.
-	ByLabel string `protobuf:"bytes,3,opt,name=by_label,json=byLabel,proto3" json:"by_label,omitempty"`
-	ByWho   string `protobuf:"bytes,4,opt,name=by_who,json=byWho,proto3" json:"by_who,omitempty"`
-	// When, by the leader's wall clock, in milliseconds since 1970. 0 = unknown.
-	UnixMillis    uint64 `protobuf:"varint,5,opt,name=unix_millis,json=unixMillis,proto3" json:"unix_millis,omitempty"`
+	// The slot's reason. Several are joined by "; ", and cut to 256 bytes.
+	Why string `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	// These three describe the oldest reason, as in SlotReason.
+	ByLabel    string `protobuf:"bytes,3,opt,name=by_label,json=byLabel,proto3" json:"by_label,omitempty"`
+	ByWho      string `protobuf:"bytes,4,opt,name=by_who,json=byWho,proto3" json:"by_who,omitempty"`
+	UnixMillis uint64 `protobuf:"varint,5,opt,name=unix_millis,json=unixMillis,proto3" json:"unix_millis,omitempty"`
+	// Only if the slot has several reasons: all of them, oldest first.
+	Reasons       []*SlotReason `protobuf:"bytes,6,rep,name=reasons,proto3" json:"reasons,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5595,6 +5698,85 @@ func (x *DisabledSlot) GetUnixMillis() uint64 {
 	return 0
 }
 
+func (x *DisabledSlot) GetReasons() []*SlotReason {
+	if x != nil {
+		return x.Reasons
+	}
+	return nil
+}
+
+// SlotReason is one reason why a slot is disabled. Its text identifies it.
+type SlotReason struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Why   string                 `protobuf:"bytes,1,opt,name=why,proto3" json:"why,omitempty"`
+	// The label (its first 256 bytes) and the principal of the session that added it. They are omitted
+	// once the reasons of a pool exceed 1 MiB.
+	ByLabel string `protobuf:"bytes,2,opt,name=by_label,json=byLabel,proto3" json:"by_label,omitempty"`
+	ByWho   string `protobuf:"bytes,3,opt,name=by_who,json=byWho,proto3" json:"by_who,omitempty"`
+	// When, by the leader's wall clock, in milliseconds since 1970. 0 = unknown.
+	UnixMillis    uint64 `protobuf:"varint,4,opt,name=unix_millis,json=unixMillis,proto3" json:"unix_millis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SlotReason) Reset() {
+	*x = SlotReason{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlotReason) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlotReason) ProtoMessage() {}
+
+func (x *SlotReason) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlotReason.ProtoReflect.Descriptor instead.
+func (*SlotReason) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *SlotReason) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *SlotReason) GetByLabel() string {
+	if x != nil {
+		return x.ByLabel
+	}
+	return ""
+}
+
+func (x *SlotReason) GetByWho() string {
+	if x != nil {
+		return x.ByWho
+	}
+	return ""
+}
+
+func (x *SlotReason) GetUnixMillis() uint64 {
+	if x != nil {
+		return x.UnixMillis
+	}
+	return 0
+}
+
 // ListMembers lists the cluster's members.
 //
 // Returns: members, as the leader sees them.
@@ -5606,7 +5788,7 @@ type ListMembers struct {
 
 func (x *ListMembers) Reset() {
 	*x = ListMembers{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5618,7 +5800,7 @@ func (x *ListMembers) String() string {
 func (*ListMembers) ProtoMessage() {}
 
 func (x *ListMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5631,7 +5813,7 @@ func (x *ListMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembers.ProtoReflect.Descriptor instead.
 func (*ListMembers) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
 }
 
 // GetRights reads the permissions, or checks one permission if `verb` is set.
@@ -5652,7 +5834,7 @@ type GetRights struct {
 
 func (x *GetRights) Reset() {
 	*x = GetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5664,7 +5846,7 @@ func (x *GetRights) String() string {
 func (*GetRights) ProtoMessage() {}
 
 func (x *GetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5677,7 +5859,7 @@ func (x *GetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRights.ProtoReflect.Descriptor instead.
 func (*GetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *GetRights) GetWho() string {
@@ -5747,7 +5929,7 @@ type ReadAnswer struct {
 
 func (x *ReadAnswer) Reset() {
 	*x = ReadAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5759,7 +5941,7 @@ func (x *ReadAnswer) String() string {
 func (*ReadAnswer) ProtoMessage() {}
 
 func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5772,7 +5954,7 @@ func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAnswer.ProtoReflect.Descriptor instead.
 func (*ReadAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReadAnswer) GetId() uint64 {
@@ -5994,7 +6176,7 @@ type LockInfo struct {
 
 func (x *LockInfo) Reset() {
 	*x = LockInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6006,7 +6188,7 @@ func (x *LockInfo) String() string {
 func (*LockInfo) ProtoMessage() {}
 
 func (x *LockInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6019,7 +6201,7 @@ func (x *LockInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockInfo.ProtoReflect.Descriptor instead.
 func (*LockInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LockInfo) GetLock() string {
@@ -6136,7 +6318,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6148,7 +6330,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6161,7 +6343,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -6306,7 +6488,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6318,7 +6500,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6331,7 +6513,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -6450,7 +6632,7 @@ type WaitExplanation struct {
 
 func (x *WaitExplanation) Reset() {
 	*x = WaitExplanation{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6462,7 +6644,7 @@ func (x *WaitExplanation) String() string {
 func (*WaitExplanation) ProtoMessage() {}
 
 func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6475,7 +6657,7 @@ func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExplanation.ProtoReflect.Descriptor instead.
 func (*WaitExplanation) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WaitExplanation) GetObstacles() []*Obstacle {
@@ -6528,14 +6710,16 @@ type Obstacle struct {
 	// This waiter could have the lock if it were next, so `holders` are only in the way of `behind`.
 	OnlyBehind bool `protobuf:"varint,8,opt,name=only_behind,json=onlyBehind,proto3" json:"only_behind,omitempty"`
 	// In a named pool, if missing_slots is not 0: the shortage to which this waiter belongs.
-	Shortage      *Shortage `protobuf:"bytes,9,opt,name=shortage,proto3" json:"shortage,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Shortage *Shortage `protobuf:"bytes,9,opt,name=shortage,proto3" json:"shortage,omitempty"`
+	// In a pool without names, if missing_slots is not 0: as in Shortage.reasons.
+	DisabledReasons []string `protobuf:"bytes,10,rep,name=disabled_reasons,json=disabledReasons,proto3" json:"disabled_reasons,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Obstacle) Reset() {
 	*x = Obstacle{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6547,7 +6731,7 @@ func (x *Obstacle) String() string {
 func (*Obstacle) ProtoMessage() {}
 
 func (x *Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6560,7 +6744,7 @@ func (x *Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Obstacle.ProtoReflect.Descriptor instead.
 func (*Obstacle) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Obstacle) GetLock() string {
@@ -6626,6 +6810,13 @@ func (x *Obstacle) GetShortage() *Shortage {
 	return nil
 }
 
+func (x *Obstacle) GetDisabledReasons() []string {
+	if x != nil {
+		return x.DisabledReasons
+	}
+	return nil
+}
+
 type SessionInfo struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Session         uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -6644,7 +6835,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6656,7 +6847,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6669,7 +6860,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SessionInfo) GetSession() uint64 {
@@ -6758,7 +6949,7 @@ type FileInfo struct {
 
 func (x *FileInfo) Reset() {
 	*x = FileInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6770,7 +6961,7 @@ func (x *FileInfo) String() string {
 func (*FileInfo) ProtoMessage() {}
 
 func (x *FileInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6783,7 +6974,7 @@ func (x *FileInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileInfo.ProtoReflect.Descriptor instead.
 func (*FileInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FileInfo) GetFile() string {
@@ -6874,7 +7065,7 @@ type MemberInfo struct {
 
 func (x *MemberInfo) Reset() {
 	*x = MemberInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6886,7 +7077,7 @@ func (x *MemberInfo) String() string {
 func (*MemberInfo) ProtoMessage() {}
 
 func (x *MemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6899,7 +7090,7 @@ func (x *MemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberInfo.ProtoReflect.Descriptor instead.
 func (*MemberInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *MemberInfo) GetMember() *Member {
@@ -7061,7 +7252,7 @@ type DownloadProgress struct {
 
 func (x *DownloadProgress) Reset() {
 	*x = DownloadProgress{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7073,7 +7264,7 @@ func (x *DownloadProgress) String() string {
 func (*DownloadProgress) ProtoMessage() {}
 
 func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7086,7 +7277,7 @@ func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadProgress.ProtoReflect.Descriptor instead.
 func (*DownloadProgress) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DownloadProgress) GetReceivedBytes() uint64 {
@@ -7128,7 +7319,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7140,7 +7331,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7153,7 +7344,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Status) GetClusterId() []byte {
@@ -7265,7 +7456,7 @@ type ClientFrame struct {
 
 func (x *ClientFrame) Reset() {
 	*x = ClientFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7277,7 +7468,7 @@ func (x *ClientFrame) String() string {
 func (*ClientFrame) ProtoMessage() {}
 
 func (x *ClientFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7290,7 +7481,7 @@ func (x *ClientFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientFrame.ProtoReflect.Descriptor instead.
 func (*ClientFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ClientFrame) GetRequests() []*Request {
@@ -7321,7 +7512,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7333,7 +7524,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7346,7 +7537,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ServerFrame) GetHello() *Hello {
@@ -7416,7 +7607,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7428,7 +7619,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7441,7 +7632,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Hello) GetClusterId() []byte {
@@ -7542,7 +7733,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7554,7 +7745,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7567,7 +7758,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BackupRequest) GetConfirmationKey() uint64 {
@@ -7596,7 +7787,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7608,7 +7799,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7621,7 +7812,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -7656,7 +7847,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7668,7 +7859,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7681,7 +7872,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -7745,7 +7936,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7757,7 +7948,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7770,7 +7961,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -7799,7 +7990,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7811,7 +8002,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7824,7 +8015,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -7850,7 +8041,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7862,7 +8053,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7875,7 +8066,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -7900,7 +8091,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7912,7 +8103,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7925,7 +8116,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -7952,7 +8143,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7964,7 +8155,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7977,7 +8168,7 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{74}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
@@ -7997,7 +8188,7 @@ type Close_Hold struct {
 
 func (x *Close_Hold) Reset() {
 	*x = Close_Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8009,7 +8200,7 @@ func (x *Close_Hold) String() string {
 func (*Close_Hold) ProtoMessage() {}
 
 func (x *Close_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8054,7 +8245,7 @@ type ChangePool_Slot struct {
 
 func (x *ChangePool_Slot) Reset() {
 	*x = ChangePool_Slot{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8066,7 +8257,7 @@ func (x *ChangePool_Slot) String() string {
 func (*ChangePool_Slot) ProtoMessage() {}
 
 func (x *ChangePool_Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8116,7 +8307,7 @@ type Browse_Ranking struct {
 
 func (x *Browse_Ranking) Reset() {
 	*x = Browse_Ranking{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8128,7 +8319,7 @@ func (x *Browse_Ranking) String() string {
 func (*Browse_Ranking) ProtoMessage() {}
 
 func (x *Browse_Ranking) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8293,7 +8484,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06Delete\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x04R\x05token\"\x8f\x04\n" +
+	"\x05token\x18\x03 \x01(\x04R\x05token\"\xbf\x05\n" +
 	"\n" +
 	"ChangePool\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12+\n" +
@@ -8302,7 +8493,11 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04slot\x18\x04 \x01(\x04R\x04slot\x12\x10\n" +
 	"\x03why\x18\x05 \x01(\tR\x03why\x12\x14\n" +
 	"\x05slots\x18\x06 \x03(\x04R\x05slots\x12\x14\n" +
-	"\x05names\x18\a \x03(\tR\x05names\x125\n" +
+	"\x05names\x18\a \x03(\tR\x05names\x12\x1a\n" +
+	"\bselector\x18\f \x01(\tR\bselector\x12\x1d\n" +
+	"\n" +
+	"whole_pool\x18\r \x01(\bR\twholePool\x124\n" +
+	"\aremoves\x18\x0e \x01(\x0e2\x1a.dlm.v1.ChangePool.RemovesR\aremoves\x125\n" +
 	"\tinventory\x18\b \x03(\v2\x17.dlm.v1.ChangePool.SlotR\tinventory\x12\x14\n" +
 	"\x05prune\x18\t \x01(\bR\x05prune\x12\x1b\n" +
 	"\tname_held\x18\n" +
@@ -8322,7 +8517,11 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vKIND_ENABLE\x10\x03\x12\x0f\n" +
 	"\vKIND_REMOVE\x10\x04\x12\x0e\n" +
 	"\n" +
-	"KIND_APPLY\x10\x05\"3\n" +
+	"KIND_APPLY\x10\x05\"=\n" +
+	"\aRemoves\x12\x0f\n" +
+	"\vREMOVES_ALL\x10\x00\x12\x0f\n" +
+	"\vREMOVES_WHY\x10\x01\x12\x10\n" +
+	"\fREMOVES_ONLY\x10\x02\"3\n" +
 	"\tSetLimits\x12&\n" +
 	"\x06limits\x18\x01 \x01(\v2\x0e.dlm.v1.LimitsR\x06limits\"3\n" +
 	"\tSetRights\x12&\n" +
@@ -8595,7 +8794,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x04R\x05limit\x12\x12\n" +
-	"\x04pool\x18\x04 \x01(\tR\x04pool\"\xd4\x04\n" +
+	"\x04pool\x18\x04 \x01(\tR\x04pool\"\xff\x04\n" +
 	"\bPoolInfo\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x1d\n" +
@@ -8615,7 +8814,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tinventory\x18\x0e \x03(\v2\x11.dlm.v1.SlotRangeR\tinventory\x12.\n" +
 	"\tshortages\x18\x0f \x03(\v2\x10.dlm.v1.ShortageR\tshortages\x12-\n" +
 	"\x12unlisted_shortages\x18\x10 \x01(\x04R\x11unlistedShortages\x12#\n" +
-	"\rshort_waiters\x18\x11 \x01(\x04R\fshortWaiters\"\xdb\x01\n" +
+	"\rshort_waiters\x18\x11 \x01(\x04R\fshortWaiters\x12)\n" +
+	"\x10disabled_reasons\x18\x12 \x03(\tR\x0fdisabledReasons\"\xf5\x01\n" +
 	"\bShortage\x12\x1a\n" +
 	"\bselector\x18\x01 \x01(\tR\bselector\x12\x16\n" +
 	"\x06needed\x18\x02 \x01(\x04R\x06needed\x12\x1d\n" +
@@ -8625,13 +8825,22 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\bdisabled\x18\x05 \x03(\x04R\bdisabled\x12%\n" +
 	"\x0edisabled_names\x18\x06 \x03(\tR\rdisabledNames\x12\x1f\n" +
 	"\vslots_below\x18\a \x01(\x04R\n" +
-	"slotsBelow\"\x87\x01\n" +
+	"slotsBelow\x12\x18\n" +
+	"\areasons\x18\b \x03(\tR\areasons\"\xb5\x01\n" +
 	"\fDisabledSlot\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\x04R\x04slot\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x19\n" +
 	"\bby_label\x18\x03 \x01(\tR\abyLabel\x12\x15\n" +
 	"\x06by_who\x18\x04 \x01(\tR\x05byWho\x12\x1f\n" +
 	"\vunix_millis\x18\x05 \x01(\x04R\n" +
+	"unixMillis\x12,\n" +
+	"\areasons\x18\x06 \x03(\v2\x12.dlm.v1.SlotReasonR\areasons\"q\n" +
+	"\n" +
+	"SlotReason\x12\x10\n" +
+	"\x03why\x18\x01 \x01(\tR\x03why\x12\x19\n" +
+	"\bby_label\x18\x02 \x01(\tR\abyLabel\x12\x15\n" +
+	"\x06by_who\x18\x03 \x01(\tR\x05byWho\x12\x1f\n" +
+	"\vunix_millis\x18\x04 \x01(\x04R\n" +
 	"unixMillis\"\r\n" +
 	"\vListMembers\"E\n" +
 	"\tGetRights\x12\x10\n" +
@@ -8723,7 +8932,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tobstacles\x18\x01 \x03(\v2\x10.dlm.v1.ObstacleR\tobstacles\x12\x16\n" +
 	"\x06hidden\x18\x02 \x01(\bR\x06hidden\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x14\n" +
-	"\x05place\x18\x04 \x01(\x04R\x05place\"\xe4\x02\n" +
+	"\x05place\x18\x04 \x01(\x04R\x05place\"\x8f\x03\n" +
 	"\bObstacle\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12&\n" +
 	"\x06behind\x18\x02 \x01(\v2\x0e.dlm.v1.WaiterR\x06behind\x12(\n" +
@@ -8734,7 +8943,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x13missing_slots_ahead\x18\a \x01(\x04R\x11missingSlotsAhead\x12\x1f\n" +
 	"\vonly_behind\x18\b \x01(\bR\n" +
 	"onlyBehind\x12,\n" +
-	"\bshortage\x18\t \x01(\v2\x10.dlm.v1.ShortageR\bshortage\"\x91\x02\n" +
+	"\bshortage\x18\t \x01(\v2\x10.dlm.v1.ShortageR\bshortage\x12)\n" +
+	"\x10disabled_reasons\x18\n" +
+	" \x03(\tR\x0fdisabledReasons\"\x91\x02\n" +
 	"\vSessionInfo\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x1a\n" +
@@ -8904,217 +9115,221 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 	return file_dlm_v1_dlm_proto_rawDescData
 }
 
-var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
+var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
 	(Ending_Kind)(0),             // 2: dlm.v1.Ending.Kind
 	(ChangePool_Kind)(0),         // 3: dlm.v1.ChangePool.Kind
-	(Notice_Kind)(0),             // 4: dlm.v1.Notice.Kind
-	(EndedHold_End)(0),           // 5: dlm.v1.EndedHold.End
-	(*Request)(nil),              // 6: dlm.v1.Request
-	(*Open)(nil),                 // 7: dlm.v1.Open
-	(*Attach)(nil),               // 8: dlm.v1.Attach
-	(*KeepAlive)(nil),            // 9: dlm.v1.KeepAlive
-	(*Close)(nil),                // 10: dlm.v1.Close
-	(*Ending)(nil),               // 11: dlm.v1.Ending
-	(*Acquire)(nil),              // 12: dlm.v1.Acquire
-	(*Abandon)(nil),              // 13: dlm.v1.Abandon
-	(*Cancel)(nil),               // 14: dlm.v1.Cancel
-	(*Release)(nil),              // 15: dlm.v1.Release
-	(*SetValue)(nil),             // 16: dlm.v1.SetValue
-	(*ReportExit)(nil),           // 17: dlm.v1.ReportExit
-	(*Renew)(nil),                // 18: dlm.v1.Renew
-	(*Revoke)(nil),               // 19: dlm.v1.Revoke
-	(*RevokeSession)(nil),        // 20: dlm.v1.RevokeSession
-	(*Append)(nil),               // 21: dlm.v1.Append
-	(*Delete)(nil),               // 22: dlm.v1.Delete
-	(*ChangePool)(nil),           // 23: dlm.v1.ChangePool
-	(*SetLimits)(nil),            // 24: dlm.v1.SetLimits
-	(*SetRights)(nil),            // 25: dlm.v1.SetRights
-	(*Rights)(nil),               // 26: dlm.v1.Rights
-	(*Limits)(nil),               // 27: dlm.v1.Limits
-	(*Batch)(nil),                // 28: dlm.v1.Batch
-	(*Members)(nil),              // 29: dlm.v1.Members
-	(*Former)(nil),               // 30: dlm.v1.Former
-	(*Member)(nil),               // 31: dlm.v1.Member
-	(*Answer)(nil),               // 32: dlm.v1.Answer
-	(*SlotRange)(nil),            // 33: dlm.v1.SlotRange
-	(*NamedSlot)(nil),            // 34: dlm.v1.NamedSlot
-	(*Hold)(nil),                 // 35: dlm.v1.Hold
-	(*Loss)(nil),                 // 36: dlm.v1.Loss
-	(*Notice)(nil),               // 37: dlm.v1.Notice
-	(*Read)(nil),                 // 38: dlm.v1.Read
-	(*GetLock)(nil),              // 39: dlm.v1.GetLock
-	(*ListLocks)(nil),            // 40: dlm.v1.ListLocks
-	(*WatchLocks)(nil),           // 41: dlm.v1.WatchLocks
-	(*ListSessions)(nil),         // 42: dlm.v1.ListSessions
-	(*CheckToken)(nil),           // 43: dlm.v1.CheckToken
-	(*ListFiles)(nil),            // 44: dlm.v1.ListFiles
-	(*ReadFile)(nil),             // 45: dlm.v1.ReadFile
-	(*GetStatus)(nil),            // 46: dlm.v1.GetStatus
-	(*ListHolds)(nil),            // 47: dlm.v1.ListHolds
-	(*ListHistory)(nil),          // 48: dlm.v1.ListHistory
-	(*EndedHold)(nil),            // 49: dlm.v1.EndedHold
-	(*Browse)(nil),               // 50: dlm.v1.Browse
-	(*BrowseAnswer)(nil),         // 51: dlm.v1.BrowseAnswer
-	(*SessionLock)(nil),          // 52: dlm.v1.SessionLock
-	(*ListPools)(nil),            // 53: dlm.v1.ListPools
-	(*PoolInfo)(nil),             // 54: dlm.v1.PoolInfo
-	(*Shortage)(nil),             // 55: dlm.v1.Shortage
-	(*DisabledSlot)(nil),         // 56: dlm.v1.DisabledSlot
-	(*ListMembers)(nil),          // 57: dlm.v1.ListMembers
-	(*GetRights)(nil),            // 58: dlm.v1.GetRights
-	(*ReadAnswer)(nil),           // 59: dlm.v1.ReadAnswer
-	(*LockInfo)(nil),             // 60: dlm.v1.LockInfo
-	(*Holder)(nil),               // 61: dlm.v1.Holder
-	(*Waiter)(nil),               // 62: dlm.v1.Waiter
-	(*WaitExplanation)(nil),      // 63: dlm.v1.WaitExplanation
-	(*Obstacle)(nil),             // 64: dlm.v1.Obstacle
-	(*SessionInfo)(nil),          // 65: dlm.v1.SessionInfo
-	(*FileInfo)(nil),             // 66: dlm.v1.FileInfo
-	(*MemberInfo)(nil),           // 67: dlm.v1.MemberInfo
-	(*DownloadProgress)(nil),     // 68: dlm.v1.DownloadProgress
-	(*Status)(nil),               // 69: dlm.v1.Status
-	(*ClientFrame)(nil),          // 70: dlm.v1.ClientFrame
-	(*ServerFrame)(nil),          // 71: dlm.v1.ServerFrame
-	(*Hello)(nil),                // 72: dlm.v1.Hello
-	(*BackupRequest)(nil),        // 73: dlm.v1.BackupRequest
-	(*BackupPart)(nil),           // 74: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 75: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 76: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 77: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 78: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 79: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 80: dlm.v1.FoundAnswer
-	(*Close_Hold)(nil),           // 81: dlm.v1.Close.Hold
-	(*ChangePool_Slot)(nil),      // 82: dlm.v1.ChangePool.Slot
-	(*Browse_Ranking)(nil),       // 83: dlm.v1.Browse.Ranking
+	(ChangePool_Removes)(0),      // 4: dlm.v1.ChangePool.Removes
+	(Notice_Kind)(0),             // 5: dlm.v1.Notice.Kind
+	(EndedHold_End)(0),           // 6: dlm.v1.EndedHold.End
+	(*Request)(nil),              // 7: dlm.v1.Request
+	(*Open)(nil),                 // 8: dlm.v1.Open
+	(*Attach)(nil),               // 9: dlm.v1.Attach
+	(*KeepAlive)(nil),            // 10: dlm.v1.KeepAlive
+	(*Close)(nil),                // 11: dlm.v1.Close
+	(*Ending)(nil),               // 12: dlm.v1.Ending
+	(*Acquire)(nil),              // 13: dlm.v1.Acquire
+	(*Abandon)(nil),              // 14: dlm.v1.Abandon
+	(*Cancel)(nil),               // 15: dlm.v1.Cancel
+	(*Release)(nil),              // 16: dlm.v1.Release
+	(*SetValue)(nil),             // 17: dlm.v1.SetValue
+	(*ReportExit)(nil),           // 18: dlm.v1.ReportExit
+	(*Renew)(nil),                // 19: dlm.v1.Renew
+	(*Revoke)(nil),               // 20: dlm.v1.Revoke
+	(*RevokeSession)(nil),        // 21: dlm.v1.RevokeSession
+	(*Append)(nil),               // 22: dlm.v1.Append
+	(*Delete)(nil),               // 23: dlm.v1.Delete
+	(*ChangePool)(nil),           // 24: dlm.v1.ChangePool
+	(*SetLimits)(nil),            // 25: dlm.v1.SetLimits
+	(*SetRights)(nil),            // 26: dlm.v1.SetRights
+	(*Rights)(nil),               // 27: dlm.v1.Rights
+	(*Limits)(nil),               // 28: dlm.v1.Limits
+	(*Batch)(nil),                // 29: dlm.v1.Batch
+	(*Members)(nil),              // 30: dlm.v1.Members
+	(*Former)(nil),               // 31: dlm.v1.Former
+	(*Member)(nil),               // 32: dlm.v1.Member
+	(*Answer)(nil),               // 33: dlm.v1.Answer
+	(*SlotRange)(nil),            // 34: dlm.v1.SlotRange
+	(*NamedSlot)(nil),            // 35: dlm.v1.NamedSlot
+	(*Hold)(nil),                 // 36: dlm.v1.Hold
+	(*Loss)(nil),                 // 37: dlm.v1.Loss
+	(*Notice)(nil),               // 38: dlm.v1.Notice
+	(*Read)(nil),                 // 39: dlm.v1.Read
+	(*GetLock)(nil),              // 40: dlm.v1.GetLock
+	(*ListLocks)(nil),            // 41: dlm.v1.ListLocks
+	(*WatchLocks)(nil),           // 42: dlm.v1.WatchLocks
+	(*ListSessions)(nil),         // 43: dlm.v1.ListSessions
+	(*CheckToken)(nil),           // 44: dlm.v1.CheckToken
+	(*ListFiles)(nil),            // 45: dlm.v1.ListFiles
+	(*ReadFile)(nil),             // 46: dlm.v1.ReadFile
+	(*GetStatus)(nil),            // 47: dlm.v1.GetStatus
+	(*ListHolds)(nil),            // 48: dlm.v1.ListHolds
+	(*ListHistory)(nil),          // 49: dlm.v1.ListHistory
+	(*EndedHold)(nil),            // 50: dlm.v1.EndedHold
+	(*Browse)(nil),               // 51: dlm.v1.Browse
+	(*BrowseAnswer)(nil),         // 52: dlm.v1.BrowseAnswer
+	(*SessionLock)(nil),          // 53: dlm.v1.SessionLock
+	(*ListPools)(nil),            // 54: dlm.v1.ListPools
+	(*PoolInfo)(nil),             // 55: dlm.v1.PoolInfo
+	(*Shortage)(nil),             // 56: dlm.v1.Shortage
+	(*DisabledSlot)(nil),         // 57: dlm.v1.DisabledSlot
+	(*SlotReason)(nil),           // 58: dlm.v1.SlotReason
+	(*ListMembers)(nil),          // 59: dlm.v1.ListMembers
+	(*GetRights)(nil),            // 60: dlm.v1.GetRights
+	(*ReadAnswer)(nil),           // 61: dlm.v1.ReadAnswer
+	(*LockInfo)(nil),             // 62: dlm.v1.LockInfo
+	(*Holder)(nil),               // 63: dlm.v1.Holder
+	(*Waiter)(nil),               // 64: dlm.v1.Waiter
+	(*WaitExplanation)(nil),      // 65: dlm.v1.WaitExplanation
+	(*Obstacle)(nil),             // 66: dlm.v1.Obstacle
+	(*SessionInfo)(nil),          // 67: dlm.v1.SessionInfo
+	(*FileInfo)(nil),             // 68: dlm.v1.FileInfo
+	(*MemberInfo)(nil),           // 69: dlm.v1.MemberInfo
+	(*DownloadProgress)(nil),     // 70: dlm.v1.DownloadProgress
+	(*Status)(nil),               // 71: dlm.v1.Status
+	(*ClientFrame)(nil),          // 72: dlm.v1.ClientFrame
+	(*ServerFrame)(nil),          // 73: dlm.v1.ServerFrame
+	(*Hello)(nil),                // 74: dlm.v1.Hello
+	(*BackupRequest)(nil),        // 75: dlm.v1.BackupRequest
+	(*BackupPart)(nil),           // 76: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 77: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 78: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 79: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 80: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 81: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 82: dlm.v1.FoundAnswer
+	(*Close_Hold)(nil),           // 83: dlm.v1.Close.Hold
+	(*ChangePool_Slot)(nil),      // 84: dlm.v1.ChangePool.Slot
+	(*Browse_Ranking)(nil),       // 85: dlm.v1.Browse.Ranking
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
-	7,   // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
-	8,   // 1: dlm.v1.Request.attach:type_name -> dlm.v1.Attach
-	9,   // 2: dlm.v1.Request.keep_alive:type_name -> dlm.v1.KeepAlive
-	10,  // 3: dlm.v1.Request.close:type_name -> dlm.v1.Close
-	12,  // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
-	14,  // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
-	15,  // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
-	18,  // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
-	19,  // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
-	20,  // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
-	21,  // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
-	22,  // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
-	24,  // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
-	13,  // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
-	16,  // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
-	25,  // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
-	17,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
-	23,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
-	11,  // 18: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
-	81,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
+	8,   // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
+	9,   // 1: dlm.v1.Request.attach:type_name -> dlm.v1.Attach
+	10,  // 2: dlm.v1.Request.keep_alive:type_name -> dlm.v1.KeepAlive
+	11,  // 3: dlm.v1.Request.close:type_name -> dlm.v1.Close
+	13,  // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
+	15,  // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
+	16,  // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
+	19,  // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
+	20,  // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
+	21,  // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
+	22,  // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
+	23,  // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
+	25,  // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
+	14,  // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
+	17,  // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
+	26,  // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
+	18,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
+	24,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
+	12,  // 18: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
+	83,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
 	2,   // 20: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
 	0,   // 21: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
-	11,  // 22: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
+	12,  // 22: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
 	3,   // 23: dlm.v1.ChangePool.kind:type_name -> dlm.v1.ChangePool.Kind
-	82,  // 24: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
-	27,  // 25: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
-	26,  // 26: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
-	6,   // 27: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
-	29,  // 28: dlm.v1.Batch.members:type_name -> dlm.v1.Members
-	31,  // 29: dlm.v1.Members.members:type_name -> dlm.v1.Member
-	30,  // 30: dlm.v1.Members.former:type_name -> dlm.v1.Former
-	31,  // 31: dlm.v1.Former.members:type_name -> dlm.v1.Member
-	1,   // 32: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
-	1,   // 33: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
-	35,  // 34: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
-	36,  // 35: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
-	33,  // 36: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
-	34,  // 37: dlm.v1.SlotRange.named:type_name -> dlm.v1.NamedSlot
-	0,   // 38: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
-	33,  // 39: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
-	1,   // 40: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
-	4,   // 41: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
-	1,   // 42: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
-	39,  // 43: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
-	40,  // 44: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
-	42,  // 45: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
-	43,  // 46: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
-	44,  // 47: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
-	45,  // 48: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
-	46,  // 49: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
-	47,  // 50: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
-	57,  // 51: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
-	41,  // 52: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
-	58,  // 53: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
-	48,  // 54: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
-	53,  // 55: dlm.v1.Read.list_pools:type_name -> dlm.v1.ListPools
-	50,  // 56: dlm.v1.Read.browse:type_name -> dlm.v1.Browse
-	61,  // 57: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
-	62,  // 58: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
-	35,  // 59: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
-	0,   // 60: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
-	5,   // 61: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
-	33,  // 62: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
-	40,  // 63: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
-	42,  // 64: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
-	48,  // 65: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
-	83,  // 66: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
-	52,  // 67: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
-	60,  // 68: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
-	52,  // 69: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
-	54,  // 70: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
-	54,  // 71: dlm.v1.BrowseAnswer.with_disabled:type_name -> dlm.v1.PoolInfo
-	60,  // 72: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
-	61,  // 73: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
-	62,  // 74: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
-	63,  // 75: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
-	33,  // 76: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
-	56,  // 77: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
-	33,  // 78: dlm.v1.PoolInfo.vacant:type_name -> dlm.v1.SlotRange
-	33,  // 79: dlm.v1.PoolInfo.inventory:type_name -> dlm.v1.SlotRange
-	55,  // 80: dlm.v1.PoolInfo.shortages:type_name -> dlm.v1.Shortage
-	1,   // 81: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	60,  // 82: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	60,  // 83: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	65,  // 84: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	66,  // 85: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	69,  // 86: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	35,  // 87: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	67,  // 88: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	26,  // 89: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	36,  // 90: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	49,  // 91: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	54,  // 92: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
-	51,  // 93: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
-	61,  // 94: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	62,  // 95: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	54,  // 96: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
-	63,  // 97: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
-	0,   // 98: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	33,  // 99: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,   // 100: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	64,  // 101: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
-	62,  // 102: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
-	61,  // 103: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
-	55,  // 104: dlm.v1.Obstacle.shortage:type_name -> dlm.v1.Shortage
-	31,  // 105: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	68,  // 106: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
-	27,  // 107: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	6,   // 108: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	38,  // 109: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	72,  // 110: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	32,  // 111: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	59,  // 112: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	37,  // 113: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	76,  // 114: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	77,  // 115: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	11,  // 116: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	117, // [117:117] is the sub-list for method output_type
-	117, // [117:117] is the sub-list for method input_type
-	117, // [117:117] is the sub-list for extension type_name
-	117, // [117:117] is the sub-list for extension extendee
-	0,   // [0:117] is the sub-list for field type_name
+	4,   // 24: dlm.v1.ChangePool.removes:type_name -> dlm.v1.ChangePool.Removes
+	84,  // 25: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
+	28,  // 26: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
+	27,  // 27: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
+	7,   // 28: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
+	30,  // 29: dlm.v1.Batch.members:type_name -> dlm.v1.Members
+	32,  // 30: dlm.v1.Members.members:type_name -> dlm.v1.Member
+	31,  // 31: dlm.v1.Members.former:type_name -> dlm.v1.Former
+	32,  // 32: dlm.v1.Former.members:type_name -> dlm.v1.Member
+	1,   // 33: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
+	1,   // 34: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
+	36,  // 35: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
+	37,  // 36: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
+	34,  // 37: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
+	35,  // 38: dlm.v1.SlotRange.named:type_name -> dlm.v1.NamedSlot
+	0,   // 39: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
+	34,  // 40: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
+	1,   // 41: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
+	5,   // 42: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
+	1,   // 43: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
+	40,  // 44: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
+	41,  // 45: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
+	43,  // 46: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
+	44,  // 47: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
+	45,  // 48: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
+	46,  // 49: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
+	47,  // 50: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
+	48,  // 51: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
+	59,  // 52: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
+	42,  // 53: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
+	60,  // 54: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
+	49,  // 55: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
+	54,  // 56: dlm.v1.Read.list_pools:type_name -> dlm.v1.ListPools
+	51,  // 57: dlm.v1.Read.browse:type_name -> dlm.v1.Browse
+	63,  // 58: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
+	64,  // 59: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
+	36,  // 60: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
+	0,   // 61: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
+	6,   // 62: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
+	34,  // 63: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
+	41,  // 64: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
+	43,  // 65: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
+	49,  // 66: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
+	85,  // 67: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
+	53,  // 68: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
+	62,  // 69: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
+	53,  // 70: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
+	55,  // 71: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
+	55,  // 72: dlm.v1.BrowseAnswer.with_disabled:type_name -> dlm.v1.PoolInfo
+	62,  // 73: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
+	63,  // 74: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
+	64,  // 75: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
+	65,  // 76: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
+	34,  // 77: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
+	57,  // 78: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
+	34,  // 79: dlm.v1.PoolInfo.vacant:type_name -> dlm.v1.SlotRange
+	34,  // 80: dlm.v1.PoolInfo.inventory:type_name -> dlm.v1.SlotRange
+	56,  // 81: dlm.v1.PoolInfo.shortages:type_name -> dlm.v1.Shortage
+	58,  // 82: dlm.v1.DisabledSlot.reasons:type_name -> dlm.v1.SlotReason
+	1,   // 83: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	62,  // 84: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	62,  // 85: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	67,  // 86: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	68,  // 87: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	71,  // 88: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	36,  // 89: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	69,  // 90: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	27,  // 91: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	37,  // 92: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	50,  // 93: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	55,  // 94: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
+	52,  // 95: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
+	63,  // 96: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	64,  // 97: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	55,  // 98: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
+	65,  // 99: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
+	0,   // 100: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	34,  // 101: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,   // 102: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	66,  // 103: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
+	64,  // 104: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
+	63,  // 105: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
+	56,  // 106: dlm.v1.Obstacle.shortage:type_name -> dlm.v1.Shortage
+	32,  // 107: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	70,  // 108: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
+	28,  // 109: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	7,   // 110: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	39,  // 111: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	74,  // 112: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	33,  // 113: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	61,  // 114: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	38,  // 115: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	78,  // 116: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	79,  // 117: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	12,  // 118: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	119, // [119:119] is the sub-list for method output_type
+	119, // [119:119] is the sub-list for method input_type
+	119, // [119:119] is the sub-list for extension type_name
+	119, // [119:119] is the sub-list for extension extendee
+	0,   // [0:119] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
@@ -9168,20 +9383,20 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Browse_Session)(nil),
 		(*Browse_Overview)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[55].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[61].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[69].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[56].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[62].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[70].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[76].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[77].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   78,
+			NumEnums:      7,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -8,8 +8,11 @@ const (
 	MaxPoolSlots = 1000
 	// MaxDisabledSlots counts those of all pools together, except named ones.
 	MaxDisabledSlots = 10_000
-	// MaxSlotTextBytes is the length of the explanation, and of the label, that a disabled slot keeps.
+	// MaxSlotTextBytes is the length of a reason, and of the label that is kept with it.
 	MaxSlotTextBytes = 256
+	// MaxSlotReasons is how many reasons operators can give a slot. Its last holder can add one more,
+	// because a release must not fail.
+	MaxSlotReasons = 4
 )
 
 // HasFreeSlot reports whether a slot in service has no holder. An exclusive hold has them all.

@@ -114,7 +114,7 @@ func badPoolText(op *ChangePool) string {
 			return bad
 		}
 	}
-	return FirstBad("pool", op.GetPool(), "why", op.GetWhy())
+	return FirstBad("pool", op.GetPool(), "why", op.GetWhy(), "selector", op.GetSelector())
 }
 
 func badSlotsText(slots []*SlotRange) string {

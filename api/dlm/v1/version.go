@@ -9,6 +9,8 @@ func (x *Request) NeededVersion() uint64 {
 	switch {
 	case x.GetAcquire().GetRefuseNamedPool():
 		return RefuseNamedPoolVersion
+	case x.GetChangePool().NeedsReasons():
+		return ReasonsVersion
 	case x.needsComparisons():
 		return ComparisonsVersion
 	}

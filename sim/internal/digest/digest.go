@@ -94,6 +94,11 @@ func (d *Digest) op(r *dlmv1.Request) {
 	case *dlmv1.Request_ChangePool:
 		d.Num(33, uint64(op.ChangePool.GetKind()), op.ChangePool.GetSize(), op.ChangePool.GetSlot())
 		d.Text(op.ChangePool.GetPool())
+		if op.ChangePool.NeedsReasons() {
+			d.Num(37, uint64(op.ChangePool.GetRemoves()))
+			d.Text(op.ChangePool.GetSelector())
+			d.Text(op.ChangePool.GetWhy())
+		}
 	case *dlmv1.Request_Cancel:
 		d.Num(21, op.Cancel.GetSequence())
 	case *dlmv1.Request_Release:

@@ -50,6 +50,7 @@ func (p *poolState) shortage(m holdMode) *dlmv1.Shortage {
 	if m.Permits < dlmv1.MaxPoolSlots {
 		s.SlotsBelow = m.Permits
 	}
+	s.Reasons = p.listedReasons(s.Disabled)
 	for _, n := range s.Disabled {
 		s.DisabledNames = append(s.DisabledNames, p.at(n).name)
 	}
@@ -58,8 +59,9 @@ func (p *poolState) shortage(m holdMode) *dlmv1.Shortage {
 
 func describeShortages(shortages []*dlmv1.Shortage) (texts []string) {
 	for _, s := range shortages {
-		texts = append(texts, fmt.Sprintf("(%d need %d of %q below %d, have %d, lack %v %v)", s.GetWaiters(),
-			s.GetNeeded(), s.GetSelector(), s.GetSlotsBelow(), s.GetInService(), s.GetDisabled(), s.GetDisabledNames()))
+		texts = append(texts, fmt.Sprintf("(%d need %d of %q below %d, have %d, lack %v %v for %q)", s.GetWaiters(),
+			s.GetNeeded(), s.GetSelector(), s.GetSlotsBelow(), s.GetInService(), s.GetDisabled(), s.GetDisabledNames(),
+			s.GetReasons()))
 	}
 	return texts
 }

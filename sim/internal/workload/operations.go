@@ -68,6 +68,12 @@ func listedChange(pool string, c *spec.PoolChange) *dlmv1.ChangePool {
 	change := &dlmv1.ChangePool{
 		Pool: pool, Kind: dlmv1.ChangePool_KIND_DISABLE, Slots: c.Slots, Names: c.Names,
 		Prune: c.Prune, NameHeld: c.NameHeld, DryRun: c.DryRun,
+		Selector: c.Selector, WholePool: c.WholePool, Why: c.Why,
+	}
+	if c.ByWhy {
+		change.Removes = dlmv1.ChangePool_REMOVES_WHY
+	} else if c.OnlyReason {
+		change.Removes = dlmv1.ChangePool_REMOVES_ONLY
 	}
 	if c.Enable {
 		change.Kind = dlmv1.ChangePool_KIND_ENABLE

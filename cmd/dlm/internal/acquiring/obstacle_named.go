@@ -17,13 +17,16 @@ import (
 // In a named pool, only the holders and the claimants of the slots that an acquire matches are in its way.
 
 // addMatches sets the matches of an acquire, unless the server lists it with them. It returns the
-// acquire's shortage, or nil if it has none or the server does not list it.
+// acquire's shortage, or nil if it has none.
 func addMatches(ctx context.Context, c lockReader, l client.LockInfo, own *dlmv1.Waiter) (*lockview.Shortage, error) {
 	if !l.GetPool().GetNamed() || own.GetWeight() == 0 {
 		return nil, nil
 	}
 	if at := positionOf(l, own); at >= 0 {
-		return lockview.ShortageOf(lockview.PoolOf(l), lockview.OfWaiter(l.GetWaiters()[at], l.Stamp)), nil
+		listed := lockview.ShortageOf(lockview.PoolOf(l), lockview.OfWaiter(l.GetWaiters()[at], l.Stamp))
+		if listed != nil || missingSlots(l, l.GetWaiters()[at]) == 0 {
+			return listed, nil
+		}
 	}
 	pool, err := c.GetPool(ctx, l.GetLock())
 	if err != nil {
@@ -45,6 +48,10 @@ func addMatches(ctx context.Context, c lockReader, l client.LockInfo, own *dlmv1
 	if inService.Len() >= own.GetWeight() {
 		return nil, nil
 	}
+	shortage.Reasons = dlmv1.ListReasons(pool.GetDisabled(), func(slot uint64) bool {
+		_, found := slices.BinarySearch(shortage.Disabled, slot)
+		return found
+	})
 	return shortage, nil
 }
 

@@ -54,9 +54,7 @@ func (o obstacle) notes(span spanFormat) (notes []string) {
 	case supply != "":
 		notes = append(notes, supply)
 	}
-	if o.shortage != nil {
-		notes = append(notes, "disabled: "+o.shortage.DisabledSlots())
-	}
+	notes = append(notes, o.disabledNote()...)
 	if delay := o.delay(); delay > 0 {
 		notes = append(notes, "a lock-delay ends in "+span(delay))
 	}
@@ -64,6 +62,18 @@ func (o obstacle) notes(span spanFormat) (notes []string) {
 		notes = append(notes, fmt.Sprintf("%d ahead in the queue", o.ahead))
 	}
 	return notes
+}
+
+// disabledNote says which of the slots that the acquire lacks are disabled and why, if that is known.
+func (o obstacle) disabledNote() []string {
+	reasons := o.lock.GetPool().GetDisabledReasons()
+	switch {
+	case o.shortage != nil:
+		return []string{"disabled: " + o.shortage.DisabledFor()}
+	case o.missingSlots > 0 && len(reasons) > 0:
+		return []string{"disabled " + lockview.ForReasons(reasons)}
+	}
+	return nil
 }
 
 // supply says what a pool can offer, if the acquire is for slots of one.

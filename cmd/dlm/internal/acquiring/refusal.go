@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"dlm/client"
@@ -50,6 +51,10 @@ func (r Request) describeRefusal(o obstacle) string {
 }
 
 func (o obstacle) refusal() string {
+	return strings.Join(append([]string{o.refusalState()}, o.disabledNote()...), "; ")
+}
+
+func (o obstacle) refusalState() string {
 	if o.missingSlots > 0 && lockview.PoolOf(o.lock).Paused() {
 		return "the pool is paused: no slot is in service"
 	}
@@ -59,9 +64,6 @@ func (o obstacle) refusal() string {
 	}
 	if supply := o.supply(); supply != "" {
 		text += "; " + supply
-	}
-	if o.shortage != nil {
-		text += "; disabled: " + o.shortage.DisabledSlots()
 	}
 	return text
 }

@@ -118,7 +118,7 @@ func describePoolChange(op *dlmv1.ChangePool) string {
 	case dlmv1.ChangePool_KIND_DISABLE:
 		return fmt.Sprintf("disable %s of pool %q: %q", changedSlots(op), op.GetPool(), op.GetWhy())
 	case dlmv1.ChangePool_KIND_ENABLE:
-		return fmt.Sprintf("enable %s of pool %q", changedSlots(op), op.GetPool())
+		return fmt.Sprintf("enable %s of pool %q%s", changedSlots(op), op.GetPool(), removedReasons(op))
 	case dlmv1.ChangePool_KIND_APPLY:
 		return describeApply(op)
 	case dlmv1.ChangePool_KIND_REMOVE:
@@ -127,8 +127,23 @@ func describePoolChange(op *dlmv1.ChangePool) string {
 	return fmt.Sprintf("change pool %q: %v", op.GetPool(), op.GetKind())
 }
 
+func removedReasons(op *dlmv1.ChangePool) string {
+	switch op.GetRemoves() {
+	case dlmv1.ChangePool_REMOVES_WHY:
+		return fmt.Sprintf(", by removing the reason %q", op.GetWhy())
+	case dlmv1.ChangePool_REMOVES_ONLY:
+		return ", unless one has several reasons"
+	}
+	return ""
+}
+
 func changedSlots(op *dlmv1.ChangePool) string {
-	if !op.ListsSlots() {
+	switch {
+	case op.GetWholePool():
+		return "all slots"
+	case op.GetSelector() != "":
+		return fmt.Sprintf("the matches of %q", op.GetSelector())
+	case !op.ListsSlots():
 		return fmt.Sprint("slot ", op.GetSlot())
 	}
 	return fmt.Sprintf("slots %q", append(lockview.SlotTexts(op.GetSlots()), op.GetNames()...))

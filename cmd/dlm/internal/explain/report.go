@@ -79,6 +79,9 @@ func reasonSuffix(why string) string {
 // WithHint gives an error its own advice, which Report prints instead of the usual one.
 func WithHint(err error, hint string) error { return hinted{err, hint} }
 
+// HasHint reports whether an error has its own advice.
+func HasHint(err error) bool { return errors.As(err, new(hinted)) }
+
 type hinted struct {
 	error
 	hint string

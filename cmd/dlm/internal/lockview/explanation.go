@@ -32,6 +32,8 @@ type obstacle struct {
 
 	Shortage *Shortage `json:"shortage,omitempty" doc:"in a named pool, with missing_slots: the slots that the waiter lacks"`
 
+	DisabledReasons []string `json:"disabled_reasons,omitempty" doc:"in a pool without names, with missing_slots: up to 3 different reasons of the disabled slots"`
+
 	behind  *Party
 	holders []Party
 	delay   time.Duration
@@ -58,6 +60,7 @@ func viewObstacle(o *dlmv1.Obstacle, stamp uint64) obstacle {
 		BehindSession: o.GetBehind().GetSession(), OnlyBehind: o.GetOnlyBehind(),
 		MissingSlots: o.GetMissingSlots(), MissingSlotsAhead: o.GetMissingSlotsAhead(),
 		delay: output.Between(stamp, o.GetDelayedUntil()), Shortage: OfShortage(o.GetShortage()),
+		DisabledReasons: o.GetDisabledReasons(),
 	}
 	v.DelaySecs = output.Secs(v.delay)
 	if o.GetBehind() != nil {
@@ -96,6 +99,8 @@ func (o obstacle) causes() (causes []string) {
 	switch {
 	case o.Shortage != nil:
 		causes = append(causes, "slots out of service: it needs "+o.Shortage.Cause())
+	case len(o.DisabledReasons) > 0:
+		causes = append(causes, "slots out of service: it "+NeedsSlots(o.MissingSlots)+"; disabled "+ForReasons(o.DisabledReasons))
 	case o.MissingSlots > 0:
 		causes = append(causes, "slots out of service: it "+NeedsSlots(o.MissingSlots))
 	}

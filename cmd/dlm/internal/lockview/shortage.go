@@ -3,6 +3,8 @@ package lockview
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
@@ -19,6 +21,7 @@ type Shortage struct {
 	InService     uint64   `json:"in_service" doc:"number of matching slots in service"`
 	Disabled      []uint64 `json:"disabled" doc:"numbers of the matching slots that are disabled"`
 	DisabledNames []string `json:"disabled_names" doc:"names of the first 10 of those"`
+	Reasons       []string `json:"reasons,omitempty" doc:"up to 3 different reasons for which they are disabled"`
 }
 
 // OfShortage returns nil for nil.
@@ -29,6 +32,7 @@ func OfShortage(s *dlmv1.Shortage) *Shortage {
 	return &Shortage{
 		Selector: s.GetSelector(), SlotsBelow: s.GetSlotsBelow(), Waiters: s.GetWaiters(), Needed: s.GetNeeded(),
 		InService: s.GetInService(), Disabled: s.GetDisabled(), DisabledNames: s.GetDisabledNames(),
+		Reasons: s.GetReasons(),
 	}
 }
 
@@ -65,7 +69,24 @@ func (s *Shortage) DisabledSlots() string {
 	return ListSlots(names)
 }
 
+// DisabledFor names the disabled matches and their reasons, as in: slots a,b for "new hub".
+func (s *Shortage) DisabledFor() string {
+	if len(s.Reasons) == 0 {
+		return s.DisabledSlots()
+	}
+	return s.DisabledSlots() + " " + ForReasons(s.Reasons)
+}
+
+// ForReasons completes "disabled" with at least one reason.
+func ForReasons(reasons []string) string {
+	quoted := make([]string, len(reasons))
+	for i, why := range reasons {
+		quoted[i] = strconv.Quote(why)
+	}
+	return "for " + strings.Join(quoted, ", ")
+}
+
 // Cause says why the waiters wait, to follow "needs" or "need".
 func (s *Shortage) Cause() string {
-	return fmt.Sprintf("%s (%d in service); disabled: %s", s.Demand(), s.InService, s.DisabledSlots())
+	return fmt.Sprintf("%s (%d in service); disabled: %s", s.Demand(), s.InService, s.DisabledFor())
 }

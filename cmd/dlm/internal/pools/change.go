@@ -9,6 +9,7 @@ import (
 
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
@@ -20,7 +21,7 @@ type ChangeView struct {
 	Rejected uint64 `json:"rejected_waiters" doc:"number of waiters that the change has rejected"`
 	After    *View  `json:"after,omitempty" doc:"the pool after the change and any wait, if it exists and could be read"`
 
-	Selected *selection `json:"selected,omitempty" doc:"only with --select: what happened to its matches"`
+	Selected *selection `json:"selected,omitempty" doc:"with --select, and for enable with --why or without slots: what happened to the chosen slots"`
 }
 
 // change is one run of a subcommand that changes a pool.
@@ -30,13 +31,19 @@ type change struct {
 	wait waitFlag
 
 	pool         string
-	words        []string   // the slots that it enables or disables, as typed
-	slots        []uint64   // their numbers, in ascending order
-	selector     string     // --select, which replaces both
-	selection    *selection // its result
-	drain        drain      // what --wait waits for
-	done         string     // describes the change, without those slots
-	doneIfAbsent string     // if set, replaces done if there was no such pool, which may be a typo
+	drain        drain  // what --wait waits for
+	done         string // describes the change, without its slots
+	doneIfAbsent string // if set, replaces done if there was no such pool, which may be a typo
+
+	// The rest is for disable and enable.
+	enables          bool
+	reportsSelection bool            // the report says which of the chosen slots have changed
+	words            []string        // the slots as typed
+	selector         string          // --select, which replaces them
+	before           client.PoolInfo // read only to resolve names or the selector
+	matches          []client.Slot   // of the selector
+	slots            []uint64        // the chosen slots, in ascending order; none for the whole pool
+	changed          []uint64        // those whose reasons have changed
 }
 
 // request sends a change, and returns the number of waiters that it has rejected.
@@ -48,11 +55,16 @@ func (ch *change) run(send request) error {
 		if err != nil {
 			return withAdvice(err)
 		}
-		v := ChangeView{Pool: ch.pool, Rejected: rejected, After: ch.read(ctx, c), Selected: ch.selection}
+		v := ChangeView{Pool: ch.pool, Rejected: rejected, After: ch.read(ctx, c)}
 		if len(ch.slots) > 0 {
-			what := ch.describeSlots(v.After)
-			ch.done += " " + what
-			ch.drain = disabledSlots(ch.slots, what)
+			ch.drain = disabledSlots(ch.slots, describeSlots(v.After, ch.slots))
+		}
+		switch {
+		case ch.reportsSelection:
+			v.Selected = ch.selectionIn(v.After)
+			ch.done += " " + lockview.ListSlots(v.Selected.Changed)
+		case len(ch.slots) > 0:
+			ch.done += " " + ch.drain.what
 		}
 		for _, slot := range ch.slots {
 			if v.After != nil && slot >= v.After.Size {

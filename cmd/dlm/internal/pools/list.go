@@ -149,6 +149,7 @@ func printInventory(g *cli.Globals, name string) error {
 // withAdvice replaces the usual advice for an error, where that does not fit a pool.
 func withAdvice(err error) error {
 	switch {
+	case explain.HasHint(err):
 	case errors.Is(err, client.ErrNotFound):
 		return explain.WithHint(err, "Run 'dlm pools' to list the pools.")
 	case errors.Is(err, client.ErrInvalid) && enclosing.ExceededLimit(err) == 0: // no limit is to blame
@@ -156,7 +157,7 @@ func withAdvice(err error) error {
 	case errors.Is(err, client.ErrInUse):
 		return explain.WithHint(err, "Nothing was changed. Run 'dlm locks' to see the holders and waiters.")
 	case errors.Is(err, client.ErrLimit):
-		return explain.WithHint(err, "The limits on pools and disabled slots are fixed. 'dlm limits' shows the others.")
+		return explain.WithHint(err, "The limits on pools, disabled slots and their reasons are fixed. 'dlm limits' shows the others.")
 	}
 	return err
 }

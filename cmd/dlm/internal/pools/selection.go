@@ -1,7 +1,7 @@
 package pools
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -17,8 +17,6 @@ import (
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
 )
-
-// The server knows no selectors in a change. So --select reads the inventory, and then sends names.
 
 func addSelect(g *cli.Globals, cmd *cobra.Command, selector *string, usage string) {
 	cmd.Flags().Var(cmdline.Selector(selector, "use name!= to select all slots"), "select", usage)
@@ -48,46 +46,50 @@ func (v *View) keepOnly(matches []client.Slot) {
 	v.Disabled = slices.DeleteFunc(v.Disabled, func(d disabledView) bool { return isOther(d.Slot) })
 }
 
-// selection is what disable or enable has done to the matches of --select.
+// selection is what disable or enable has done to slots that it has chosen by a selector or a reason.
 type selection struct {
-	Changed []string       `json:"changed" doc:"names of the slots that the command has disabled or enabled"`
-	Skipped []disabledView `json:"skipped" doc:"the matches that were disabled before, and stay so with their reason"`
+	Changed []string       `json:"changed" doc:"names, or else numbers, of the slots that the command has given its reason, or has returned to service"`
+	Skipped []disabledView `json:"skipped" doc:"the other chosen slots that are disabled, and stay so"`
 }
 
-// changeSelected changes the matches of --select in one request, or sends none if nothing is left to do.
-func (ch *change) changeSelected(ctx context.Context, c *client.Client, send slotRequests) (rejected uint64, err error) {
-	p, err := c.GetPool(ctx, ch.pool)
-	if err != nil {
-		return 0, err
-	}
-	matches, err := matchesIn(p, ch.selector)
-	if err != nil {
-		return 0, err
-	}
-	disabled := map[uint64]*disabledView{}
-	for _, d := range viewOf(p).Disabled {
-		disabled[d.Slot] = &d
-	}
-	ch.selection = &selection{Changed: []string{}, Skipped: []disabledView{}}
-	var numbers []uint64
-	for _, slot := range matches {
-		numbers = append(numbers, slot.Number)
-		switch d := disabled[slot.Number]; {
-		case send.selects(d):
-			ch.selection.Changed = append(ch.selection.Changed, slot.Name)
-		case d != nil:
-			ch.selection.Skipped = append(ch.selection.Skipped, *d)
+// choose returns the names of some matches of --select, and notes them as changed.
+func (ch *change) choose(wanted func(slot uint64) bool) (names []string) {
+	for _, slot := range ch.matches {
+		if wanted(slot.Number) {
+			names, ch.changed = append(names, slot.Name), append(ch.changed, slot.Number)
 		}
 	}
-	ch.done += " " + lockview.ListSlots(ch.selection.Changed)
-	ch.drain = disabledSlots(numbers, lockview.ListSlots(lockview.SlotNames(matches)))
-	if len(ch.selection.Changed) == 0 {
-		return 0, nil
-	}
-	return send.all(ctx, ch.selection.Changed)
+	return names
 }
 
-// skippedLines names the skipped slots, with a line for each reason. s may be nil.
+// selectionIn sorts the chosen slots by what the change has done. after is nil if the pool could not be
+// read, and it is then unknown whether an enabled slot has another reason.
+func (ch *change) selectionIn(after *View) *selection {
+	s := &selection{Changed: []string{}, Skipped: []disabledView{}}
+	if after == nil {
+		after = new(viewOf(ch.before))
+		after.Disabled = nil
+		if ch.enables {
+			ch.done = "removed the reason of"
+		}
+	}
+	changed := slices.Clone(ch.changed)
+	for _, d := range after.Disabled {
+		chosen := len(ch.slots) == 0 || slices.Contains(ch.slots, d.Slot)
+		if ch.enables {
+			changed = slices.DeleteFunc(changed, func(slot uint64) bool { return slot == d.Slot })
+		}
+		if chosen && !slices.Contains(changed, d.Slot) {
+			s.Skipped = append(s.Skipped, d)
+		}
+	}
+	for _, slot := range changed {
+		s.Changed = append(s.Changed, after.slotText(slot))
+	}
+	return s
+}
+
+// skippedLines names the skipped slots, with a line for each text. s may be nil.
 func (s *selection) skippedLines(w io.Writer) {
 	if s == nil {
 		return
@@ -98,13 +100,13 @@ func (s *selection) skippedLines(w io.Writer) {
 		if names[d.Why] == nil {
 			reasons = append(reasons, d.Why)
 		}
-		names[d.Why] = append(names[d.Why], d.Name)
+		names[d.Why] = append(names[d.Why], cmp.Or(d.Name, fmt.Sprint(d.Slot)))
 	}
 	for _, why := range reasons {
 		reason := " without a reason"
 		if why != "" {
 			reason = ": " + human.Printable(why)
 		}
-		output.Line(w, fmt.Sprintf("skipped %s, disabled earlier%s", lockview.ListSlots(names[why]), reason))
+		output.Line(w, fmt.Sprintf("skipped %s, still disabled%s", lockview.ListSlots(names[why]), reason))
 	}
 }

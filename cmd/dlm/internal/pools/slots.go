@@ -16,10 +16,10 @@ import (
 )
 
 // selectSlots reads the arguments NAME and SLOT. With --select, it reads only NAME.
-func (ch *change) selectSlots(cmd *cobra.Command, args []string) error {
-	least, most := 2, 1+dlmv1.MaxPoolSlots
+func (ch *change) selectSlots(cmd *cobra.Command, args []string, leastSlots int) error {
+	least, most := 1+leastSlots, 1+dlmv1.MaxPoolSlots
 	if ch.selector != "" {
-		least, most = 1, 1
+		least, most, ch.reportsSelection = 1, 1, true
 	}
 	args, err := ch.wait.arguments(cmd, args, least, most)
 	if err != nil {
@@ -50,35 +50,25 @@ func (ch *change) addSlot(slot uint64) {
 	}
 }
 
-// slotRequests say how to disable or enable slots.
-type slotRequests struct {
-	all func(ctx context.Context, words []string) (rejected uint64, err error)
-
-	// selects reports whether to change a match of --select. disabled is nil for a slot in service.
-	selects func(disabled *disabledView) bool
-}
-
-// changeSlots changes all slots at once, so that no waiter gets one of them in between.
-func (ch *change) changeSlots(ctx context.Context, c *client.Client, send slotRequests) (uint64, error) {
-	callCtx, cancel := ch.g.WithTimeout(ctx)
-	defer cancel()
-	if ch.selector != "" {
-		return ch.changeSelected(callCtx, c, send)
+// resolveSlots finds the numbers of the chosen slots, for the report and for --wait.
+func (ch *change) resolveSlots(ctx context.Context, c *client.Client) (err error) {
+	if ch.selector == "" && !slices.ContainsFunc(ch.words, isSlotName) {
+		return nil
 	}
-	if slices.ContainsFunc(ch.words, isSlotName) {
-		if err := ch.resolveNames(callCtx, c); err != nil {
-			return 0, err
-		}
-	}
-	return send.all(callCtx, ch.words)
-}
-
-// resolveNames adds the numbers of the named slots, for the report and for --wait.
-func (ch *change) resolveNames(ctx context.Context, c *client.Client) error {
-	pool, err := c.GetPool(ctx, ch.pool)
-	if err != nil {
+	if ch.before, err = c.GetPool(ctx, ch.pool); err != nil {
 		return err
 	}
+	if ch.selector == "" {
+		return ch.resolveNames(ch.before)
+	}
+	ch.matches, err = matchesIn(ch.before, ch.selector)
+	for _, slot := range ch.matches {
+		ch.addSlot(slot.Number)
+	}
+	return err
+}
+
+func (ch *change) resolveNames(pool client.PoolInfo) error {
 	slots := client.NamedSlots(pool.GetInventory())
 	for _, word := range ch.words {
 		at := slices.IndexFunc(slots, func(slot client.Slot) bool { return slot.Name == word })
@@ -97,13 +87,13 @@ func (ch *change) resolveNames(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// describeSlots lists the changed slots, by name if the pool has names. pool may be nil.
-func (ch *change) describeSlots(pool *View) string {
+// describeSlots lists slots, by name if the pool has names. pool may be nil.
+func describeSlots(pool *View, slots []uint64) string {
 	var names []string
 	if pool != nil && pool.Named {
-		for _, slot := range ch.slots {
+		for _, slot := range slots {
 			names = append(names, pool.slotText(slot))
 		}
 	}
-	return lockview.DescribeSlots(ch.slots, names)
+	return lockview.DescribeSlots(slots, names)
 }

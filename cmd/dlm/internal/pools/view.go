@@ -45,8 +45,17 @@ type View struct {
 type disabledView struct {
 	Slot     uint64 `json:"slot" doc:"slot number"`
 	Name     string `json:"name,omitempty" doc:"named pools only: slot name"`
+	Why      string `json:"why,omitempty" doc:"the texts of its reasons, joined by semicolons, and cut to 256 bytes"`
+	By       string `json:"by,omitempty" doc:"as in its oldest reason"`
+	ByClient string `json:"by_client,omitempty" doc:"as in its oldest reason"`
+	Since    string `json:"since,omitempty" doc:"as in its oldest reason"`
+
+	Reasons []reasonView `json:"reasons" doc:"why it is disabled, oldest first"`
+}
+
+type reasonView struct {
 	Why      string `json:"why,omitempty" doc:"text of --why"`
-	By       string `json:"by,omitempty" doc:"user, host and process that disabled it"`
+	By       string `json:"by,omitempty" doc:"user, host and process that added the reason"`
 	ByClient string `json:"by_client,omitempty" doc:"their authenticated client name"`
 	Since    string `json:"since,omitempty" doc:"when, by the leader's clock, in RFC 3339"`
 
@@ -94,11 +103,18 @@ func (v *View) nameSlots() {
 }
 
 func viewDisabled(d *dlmv1.DisabledSlot, name string) disabledView {
-	v := disabledView{
-		Slot: d.GetSlot(), Name: name, Why: d.GetWhy(), By: d.GetByLabel(), ByClient: d.GetByWho(), localSince: "-",
+	v := disabledView{Slot: d.GetSlot(), Name: name, Why: d.GetWhy(), By: d.GetByLabel(), ByClient: d.GetByWho()}
+	for _, r := range d.AllReasons() {
+		v.Reasons = append(v.Reasons, viewReason(r))
 	}
-	if d.GetUnixMillis() != 0 {
-		since := time.UnixMilli(int64(d.GetUnixMillis()))
+	v.Since = v.Reasons[0].Since
+	return v
+}
+
+func viewReason(r *dlmv1.SlotReason) reasonView {
+	v := reasonView{Why: r.GetWhy(), By: r.GetByLabel(), ByClient: r.GetByWho(), localSince: "-"}
+	if r.GetUnixMillis() != 0 {
+		since := time.UnixMilli(int64(r.GetUnixMillis()))
 		v.Since, v.localSince = since.UTC().Format(time.RFC3339), since.Format(time.DateTime+" MST")
 	}
 	return v
@@ -139,7 +155,7 @@ func slotState(inService, held bool) string {
 	return "disabled"
 }
 
-// poolTable writes a table of pools, and one of their disabled slots if there are any.
+// poolTable writes a table of pools, and one of their slots' reasons if there are any.
 func poolTable(w io.Writer, all []View) {
 	output.Line(w, "POOL", "STATE", "SIZE", "IN-SERVICE", "TAKEN", "DRAINING", "WAITERS")
 	for _, v := range all {
@@ -153,9 +169,11 @@ func poolTable(w io.Writer, all []View) {
 	output.Line(w, "POOL", "DISABLED-SLOT", "SINCE", "BY", "WHY")
 	for _, v := range all {
 		for _, d := range v.Disabled {
-			by := lockview.Party{Label: cmp.Or(d.By, "-"), Client: d.ByClient}.Who()
 			slot := human.Printable(v.slotText(d.Slot))
-			output.Line(w, human.Printable(v.Pool), slot, d.localSince, by, human.Printable(cmp.Or(d.Why, "-")))
+			for _, r := range d.Reasons {
+				by := lockview.Party{Label: cmp.Or(r.By, "-"), Client: r.ByClient}.Who()
+				output.Line(w, human.Printable(v.Pool), slot, r.localSince, by, human.Printable(cmp.Or(r.Why, "-")))
+			}
 		}
 	}
 }

@@ -37,7 +37,7 @@ func TestWaitNeverTakesASlot(t *testing.T) {
 		if err := cmd.ParseFlags(strings.Fields(line)); err != nil {
 			t.Fatal(err)
 		}
-		err := ch.selectSlots(cmd, cmd.Flags().Args())
+		err := ch.selectSlots(cmd, cmd.Flags().Args(), 1)
 		limit := forever
 		if ch.wait.limited {
 			limit = ch.wait.limit.String()

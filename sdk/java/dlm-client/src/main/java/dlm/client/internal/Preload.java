@@ -38,7 +38,8 @@ final class Preload {
       Acquire Answer Append Attach Cancel CheckToken ClientFrame Close Delete DisabledSlot
       Ending Ending$Kind FileInfo GetLock Hello Hold Holder KeepAlive ListFiles ListHolds
       LockInfo Loss Mode NamedSlot Notice Notice$Kind Open PoolInfo Read Read$OpCase ReadAnswer
-      ReadFile Reason Release Renew Request Request$OpCase ServerFrame SlotRange Waiter WatchLocks
+      ReadFile Reason Release Renew Request Request$OpCase ServerFrame SlotRange
+      SlotReason Waiter WatchLocks
       """;
 
   private static volatile boolean done;

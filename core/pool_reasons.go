@@ -1,0 +1,202 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/core/internal/invariant"
+	"dlm/core/internal/permission"
+	"dlm/internal/inventory"
+)
+
+// A slot has a set of reasons, and is in service while that is empty. So the end of one drain undoes
+// neither another drain, nor a job's report that the device is broken. The text is the key: a repeated
+// change has no effect, and one operator can end another's drain.
+
+// maxAuthorBytes is the size of a pool's reasons beyond which its description omits their authors. It
+// then fits into a message, whatever the slots' reasons are.
+const maxAuthorBytes = 1 << 20
+
+// disabledFor returns the record of a slot with at least one reason.
+func disabledFor(slot uint64, reasons []*dlmv1.SlotReason) *dlmv1.DisabledSlot {
+	oldest := reasons[0]
+	d := &dlmv1.DisabledSlot{
+		Slot: slot, Why: oldest.Why, ByLabel: oldest.ByLabel, ByWho: oldest.ByWho, UnixMillis: oldest.UnixMillis,
+	}
+	if len(reasons) > 1 {
+		d.Why, d.Reasons = joinReasons(reasons), reasons
+	}
+	return d
+}
+
+// joinReasons makes a text that equals none of the reasons. So a client that knows only `why`, and
+// compares it with the text of its own drain, leaves the slot alone.
+func joinReasons(reasons []*dlmv1.SlotReason) string {
+	var texts []string
+	for _, r := range reasons {
+		texts = append(texts, cmp.Or(r.Why, "no reason given"))
+	}
+	const ellipsis = "..."
+	joined := strings.Join(texts, "; ")
+	if len(joined) <= dlmv1.MaxSlotTextBytes {
+		return joined
+	}
+	return cutText(joined, dlmv1.MaxSlotTextBytes-len(ellipsis)) + ellipsis
+}
+
+// cutText returns at most the first bytes of a text, without a partial character.
+func cutText(text string, bytes int) string {
+	return strings.ToValidUTF8(text[:min(len(text), bytes)], "")
+}
+
+func (p *pool) mayAddReason(slots inventory.Set, why string) rejection {
+	var full inventory.Set
+	for _, d := range p.disabled {
+		if slots.Has(d.Slot) && len(d.Reasons) >= dlmv1.MaxSlotReasons && !d.HasReason(why) {
+			full.Add(int(d.Slot))
+		}
+	}
+	if full.Empty() {
+		return rejection{}
+	}
+	const format = "too many reasons for %s: the limit is %d, so remove one first"
+	detail := messagef(format, p.slotsText(full), dlmv1.MaxSlotReasons)
+	return rejection{reason: dlmv1.Reason_REASON_LIMIT, limit: dlmv1.MaxSlotReasons, detail: detail}
+}
+
+// addReason disables slots.
+func (c *Core) addReason(s *session, p *pool, slots inventory.Set, why string) (edit poolEdit) {
+	added := &dlmv1.SlotReason{
+		Why: why, ByLabel: strings.Clone(cutText(s.label, dlmv1.MaxSlotTextBytes)),
+		ByWho: permission.ClientName(s.who), UnixMillis: c.date(),
+	}
+	for n := range slots.All() {
+		var earlier []*dlmv1.SlotReason
+		switch at, found := p.searchDisabled(uint64(n)); {
+		case !found:
+			p.disabled = slices.Insert(p.disabled, at, &dlmv1.DisabledSlot{Slot: uint64(n)})
+		case p.disabled[at].HasReason(why), c.version < Version11 && why == "":
+			continue
+		case c.version >= Version11:
+			earlier = p.disabled[at].AllReasons()
+		}
+		at, _ := p.searchDisabled(uint64(n))
+		p.disabled[at] = disabledFor(uint64(n), append(slices.Clip(earlier), added))
+		edit.slots.Add(n)
+	}
+	if edit.slots.Empty() {
+		return edit
+	}
+	p.updateClaims()
+	edit.text = p.slotsText(edit.slots) + " disabled"
+	if why != "" {
+		edit.text += ": " + why
+	}
+	return edit
+}
+
+// removeReasons applies a KIND_ENABLE.
+func (c *Core) removeReasons(p *pool, slots inventory.Set, op *dlmv1.ChangePool) (edit poolEdit, f rejection) {
+	var several inventory.Set
+	for _, d := range p.disabled {
+		if !slots.Has(d.Slot) || op.Removes == dlmv1.ChangePool_REMOVES_WHY && !d.HasReason(op.Why) {
+			continue
+		}
+		edit.slots.Add(int(d.Slot))
+		if len(d.Reasons) > 0 {
+			several.Add(int(d.Slot))
+		}
+	}
+	switch {
+	case several.Empty() || op.Removes == dlmv1.ChangePool_REMOVES_ALL:
+		edit.text = c.enableSlots(p, edit.slots)
+		return edit, f
+	case op.Removes == dlmv1.ChangePool_REMOVES_ONLY:
+		reasons := dlmv1.ListReasons(p.disabled, several.Has)
+		return poolEdit{}, invalid("there are several reasons for %s, such as %s", p.slotsText(several), quoteAll(reasons))
+	}
+	p.dropReason(several, op.Why)
+	edit.text = p.slotsText(several) + " no longer disabled for: " + op.Why
+	if enabled := c.enableSlots(p, edit.slots.Without(several)); enabled != "" {
+		edit.text = enabled + "; " + edit.text
+	}
+	return edit, f
+}
+
+// dropReason removes a reason from slots that have another one too.
+func (p *pool) dropReason(slots inventory.Set, why string) {
+	for i, d := range p.disabled {
+		if slots.Has(d.Slot) {
+			rest := slices.DeleteFunc(slices.Clone(d.Reasons), func(r *dlmv1.SlotReason) bool { return r.Why == why })
+			p.disabled[i] = disabledFor(d.Slot, rest)
+		}
+	}
+}
+
+// enableSlots removes all reasons of some disabled slots, and describes that unless there are none.
+func (c *Core) enableSlots(p *pool, slots inventory.Set) (text string) {
+	if slots.Empty() {
+		return ""
+	}
+	p.disabled = slices.DeleteFunc(p.disabled, func(d *dlmv1.DisabledSlot) bool { return slots.Has(d.Slot) })
+	p.updateClaims()
+	c.distrust(p.named, slots)
+	return p.slotsText(slots) + " enabled"
+}
+
+// reasonsBelow lists why slots below a number are disabled, if they are within the size.
+func (p *pool) reasonsBelow(end uint64) []string {
+	return dlmv1.ListReasons(p.disabled, func(slot uint64) bool { return slot < min(end, p.size) })
+}
+
+// describeDisabled returns the value of PoolInfo.disabled.
+func (p *pool) describeDisabled() []*dlmv1.DisabledSlot {
+	described, bytes := slices.Clone(p.disabled), 0
+	for i, d := range described {
+		if len(d.Reasons) == 0 {
+			continue
+		}
+		if bytes += d.SizeVT(); bytes > maxAuthorBytes {
+			described[i] = withoutAuthors(d)
+		}
+	}
+	return described
+}
+
+func withoutAuthors(d *dlmv1.DisabledSlot) *dlmv1.DisabledSlot {
+	brief := &dlmv1.DisabledSlot{Slot: d.Slot, Why: d.Why, ByLabel: d.ByLabel, ByWho: d.ByWho, UnixMillis: d.UnixMillis}
+	for _, r := range d.Reasons {
+		brief.Reasons = append(brief.Reasons, &dlmv1.SlotReason{Why: r.Why, UnixMillis: r.UnixMillis})
+	}
+	return brief
+}
+
+// hasSeveralReasons reports whether the pools need a snapshot of Version11.
+func (t poolTable) hasSeveralReasons() bool {
+	return slices.ContainsFunc(t, func(p *pool) bool {
+		return slices.ContainsFunc(p.disabled, func(d *dlmv1.DisabledSlot) bool { return len(d.Reasons) > 0 })
+	})
+}
+
+func (c *Core) checkReasons(p *pool, d *dlmv1.DisabledSlot) error {
+	if n := len(d.Reasons); n > dlmv1.MaxSlotReasons+1 || n > 0 && c.version < Version11 {
+		return invariant.Broken("the pool %q: slot %d has %d reasons in version %d", p.name, d.Slot, n, c.version)
+	}
+	for i, r := range d.Reasons {
+		if slices.ContainsFunc(d.Reasons[:i], func(older *dlmv1.SlotReason) bool { return older.Why == r.Why }) {
+			return invariant.Broken("the pool %q: slot %d has the reason %q twice", p.name, d.Slot, r.Why)
+		}
+	}
+	return nil
+}
+
+func quoteAll(texts []string) string {
+	quoted := make([]string, len(texts))
+	for i, text := range texts {
+		quoted[i] = strconv.Quote(text)
+	}
+	return strings.Join(quoted, ", ")
+}
