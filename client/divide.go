@@ -85,7 +85,7 @@ func (w *worker) run(ctx context.Context) error {
 		// serve does not wait for the work, so slow work delays only its own partition.
 		err := w.c.Do(ctx, w.name+"/members", w.serve, Permits(uint64(w.n)))
 		w.report(ctx, "dlm: not a member of the fleet; joining again", err)
-		w.sleep(ctx, fleet.Pause)
+		sleep(ctx, fleet.Pause)
 	}
 	return causeOf(ctx)
 }
@@ -95,6 +95,8 @@ func (w *worker) run(ctx context.Context) error {
 func (w *worker) report(ctx context.Context, text string, err error) {
 	switch {
 	case err == nil || ctx.Err() != nil:
+	case w.c.managed.isStopped(): // err only says that the session was closed
+		w.stop(ErrClosed)
 	case isIncurable(err):
 		w.stop(err)
 	default:
@@ -113,13 +115,11 @@ func isIncurable(err error) bool {
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
-// sleep waits for d, or until ctx ends. Closing the client ends the whole call.
-func (w *worker) sleep(ctx context.Context, d time.Duration) {
+// sleep waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():
-	case <-w.c.stopped:
-		w.stop(ErrClosed)
 	}
 }
 
@@ -136,7 +136,7 @@ func (w *worker) workOn(ctx context.Context, l *Lock) {
 		if err != nil && !isEndOf(ctx, err) {
 			w.c.fleetLog.Warn("dlm: the work on a partition failed", "fleet", w.name, "partition", partition, "why", err)
 		}
-		w.sleep(ctx, fleet.Pause)
+		sleep(ctx, fleet.Pause)
 	}
 }
 

@@ -100,11 +100,11 @@ func (m *membership) watch() {
 		if _, err := m.c.watch(m.ctx, what, watch); err != nil {
 			watch.After = 0 // such a watch is answered at once, which shows that it works again
 			m.post(m.lookups.WatchFailed)
-			m.sleep(m.ctx, fleet.Pause)
+			sleep(m.ctx, fleet.Pause)
 			continue
 		}
 		m.post(m.lookups.Changed)
-		m.sleep(m.ctx, fleet.LookupGap)
+		sleep(m.ctx, fleet.LookupGap)
 	}
 }
 

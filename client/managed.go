@@ -200,3 +200,10 @@ func (m *managedSession) stop() {
 		<-m.latest.done
 	}
 }
+
+// isStopped reports whether the client has begun to close.
+func (m *managedSession) isStopped() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.closed
+}
