@@ -176,7 +176,7 @@ soak: bin/sim ## simulate: simulate a long range of seeds, recorded in sim/LEDGE
 # A family can also be selected by a switch, such as LEAD=1.
 FAMILIES := FLEETS:Fleets HTTP:HTTP ROTATIONS:Rotations SNAPSHOTS:Snapshots OVERLOADS:Overloads LEAD:Jobs \
 	STARVATION:Starvation FULL:Full HISTORY:History TIGHT:Tight STORAGE:Storage SLIPS:Slips OUTAGES:Outages EXPIRY:Expiry \
-	DOWNLOADS:Downloads
+	DOWNLOADS:Downloads PARTITIONS:Partitions
 switch_of = $(firstword $(subst :, ,$1))
 family_of = $(lastword $(subst :, ,$1))
 SWITCHED  = $(strip $(foreach f,$(FAMILIES),$(if $($(call switch_of,$f)),$(call family_of,$f))))

@@ -56,6 +56,10 @@ var procedures = map[action]func(*world, step){
 	actRevertUnderJob: (*world).revertUnderJobs,
 	actFailUnderJobs:  (*world).failUnderJobs,
 
+	actStartDividing: (*world).startDividing,
+	actChangeWorkers: (*world).changeWorkers,
+	actUpsetWorkers:  (*world).upsetWorkers,
+
 	actStartCallers:   (*world).startCallers,
 	actDisturbCallers: (*world).disturbCallers,
 	actCheckFile:      (*world).checkFile,

@@ -20,6 +20,7 @@
 //	jobs.go, jobfaults.go        job plans: work under Lead, and what happens to it
 //	tight.go                     tight plans: such jobs with shorter TTLs than the manual recommends
 //	account.go, sidecar.go       the resource that those jobs change, and their proxy
+//	divide*.go                   partition plans: workers under Divide join, leave, crash and are cut off
 //	schedule.go, history.go      history plans: scheduled jobs, and their records
 //	storage*.go                  storage plans: the life of files on small, unequal disks
 //	expiry*.go                   expiry plans: tokens expire and are replaced, and their issuer fails
@@ -47,6 +48,10 @@
 //   - In a job plan no update is lost: with fencing never, and without only in a pause or a rollback.
 //     No job stops while it can reach a member that reaches the leader. A lease after a rollback,
 //     nobody works under a hold that the cluster has forgotten.
+//   - In a partition plan a partition's tokens grow, and its work overlaps only with another worker's that
+//     has outlived its stop margin under a fault. A join or a leave is balanced within a second and ten
+//     round trips, plus the time to stop, and moves only what it must. A failover moves nothing. At rest
+//     a worker sends only renewals, a lookup every 5 seconds, and the repeats of its watch.
 //   - In a history plan each record agrees with what its holder was told, also in a full history. A
 //     minimum hold time lasts as long as was asked, and after a crash no longer.
 //   - In a storage plan appends stop no lock and no delete, and are refused only if no quorum has

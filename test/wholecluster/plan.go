@@ -44,6 +44,7 @@ type step struct {
 	wiped      int           // for actOutage: how many machines return with an empty disk
 	sites      []int         // for actOutage: the number of machines in each site
 	ttl        time.Duration // for actStartJobs and actStartSchedule
+	division   divisionShape // for actStartDividing
 	stop       stopKind
 	down       time.Duration // between the stop and the next start
 	flags      flags
@@ -206,6 +207,9 @@ func (s step) String() string {
 		details = append(details, fmt.Sprintf("%d jobs, TTL %v", s.count, s.ttl))
 	} else if s.count > 0 {
 		details = append(details, fmt.Sprint(s.count, " machines"))
+	}
+	if s.division.fleets > 0 {
+		details = append(details, fmt.Sprintf("%+v", s.division))
 	}
 	if s.holders > 0 {
 		details = append(details, fmt.Sprint(s.holders, " clients"))

@@ -45,6 +45,7 @@ type world struct {
 	audit         *audit    // of those
 	jobs          *jobs     // nil unless the plan has started them
 	schedule      *schedule // likewise
+	division      *division // likewise
 	catalog       catalog   // of the files of a storage plan
 	// planEnded: the last step is over, so those callers and their path have no more mishaps.
 	planEnded atomic.Bool
