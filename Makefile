@@ -274,7 +274,7 @@ vmtest: ## test: test the packages, the unit and the Compose file under systemd 
 	@test/install/vm/run '$(or $(SUITE),trixie)' '$(or $(RUN),.)'
 
 .PHONY: sqltest
-sqltest: ## test: test the SQL fencing recipe on private PostgreSQL and MariaDB servers (needs both installed): RUN=/MariaDB
+sqltest: ## test: test the SQL fencing recipe and the fleet's guide on private PostgreSQL and MariaDB servers (needs both installed): RUN=/MariaDB
 	@$(GO) -C test/sqlfencing test -count 1 -vet=off -run '$(RUN)' $(FLAGS)
 
 .PHONY: sdktest
