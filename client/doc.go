@@ -39,6 +39,17 @@
 //  7. [Client.Close] stops all goroutines. It briefly tries to close open sessions; if that
 //     fails, their locks expire after the TTL.
 //
+// # Failover and overload
+//
+// The client keeps a standby connection to each follower, and switches to it when that member becomes
+// the leader. Among more than 512 clients, one that only renews waits until 40% of its lease is left, so
+// it may learn of a revocation that late. Behind a load balancer or over gRPC there are no standby
+// connections, so a failover needs a longer TTL.
+//
+// When the server is overloaded, the client queues requests locally, but never renewals, releases or
+// cancellations. Of the calls with a deadline, the newest is sent first, so that it can still finish in
+// time, and the others may fail as never sent. Calls without a deadline alternate with them, oldest first.
+//
 // # Implementation
 //
 // Package engine makes all decisions about sequence numbers, retries, leases and the choice of

@@ -40,7 +40,9 @@ var (
 	// server sees.
 	ErrDenied = engine.ErrDenied
 	// ErrTokenExpired means that the client's access token or JWT has expired, and so cannot start new
-	// work. Its holds and queued acquires are unaffected. The error also matches ErrDenied.
+	// work. Its holds and its acquires in the server's queue are unaffected. But it cannot replace a lost
+	// session, and a call that has waited inside the client fails when its turn comes. The error also
+	// matches ErrDenied.
 	ErrTokenExpired = engine.ErrTokenExpired
 	// ErrPermits means that the semaphore is in use with a different number of permits, that a pool has
 	// too few slots in service, or that a shared acquire of a pool asks for none. The message says which.

@@ -24,7 +24,8 @@ type Leader struct {
 
 // Observe yields the current leader of the election on name, and yields again whenever the leader
 // or its value changes. It yields a zero [Leader] while there is none. Observe does not poll. A
-// slow consumer may skip intermediate leaders but always receives the latest one.
+// slow consumer may skip intermediate leaders but always receives the latest one. After a restore
+// of the cluster, Observe starts over by itself.
 //
 // While the client is cut off from the cluster, Observe yields nothing, so the last leader may be
 // out of date for any length of time. [Client.ObserveWithin] reports that.

@@ -60,7 +60,7 @@ type report struct {
 	exit       uint32
 }
 
-// declared follows Lock.SetOutcome and "History" in docs/client.md.
+// declared follows the comment of Lock.SetOutcome.
 func (c combination) declared(outcomes []outcome) (r report) {
 	stepRemains := c.way.stepRemains && !c.ending.unlocks
 	var remaining []outcome // the latest of each caller that still uses the hold
