@@ -366,6 +366,11 @@ $(PEERS)/bench: $(TOOLS)/staticcheck
 $(PEERS)/etcd: bench/etcdserver/go.mod
 	$(GO) -C bench/etcdserver build -trimpath -buildvcs=false -o ../../$@ go.etcd.io/etcd/server/v3
 
+.PHONY: bench-divide
+bench-divide: build ## measure: measure how fast a fleet balances its partitions, and its requests at rest: FLAGS='-sizes 8x64 -rounds 5' (four minutes, on an idle machine)
+	@mkdir -p bin/tools && $(GO) build -o bin/tools/divide ./test/perf/divide
+	@bin/tools/divide -server bin/server $(FLAGS)
+
 .PHONY: bench-occasional
 bench-occasional: build ## measure: compare an acquire every 20 s with Redis, and dlm lock with etcdctl lock (three minutes, on an idle machine)
 	@sdk/bench/occasional

@@ -512,6 +512,10 @@ var rules = []rule{
 		ours: []string{"dlm/client", "dlm/test/kit/rig"},
 	},
 	{
+		pkg: "dlm/test/perf/divide", why: "its workers are applications, and its servers processes; it decodes what the workers send, to count it",
+		ours: []string{api, "dlm/client", "dlm/wire", "dlm/test/kit/rig"},
+	},
+	{
 		pkg: "dlm/test/perf/fleet", why: "it is only the command line of the kit",
 		ours: []string{"dlm/test/kit/fleet"},
 	},
