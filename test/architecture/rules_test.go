@@ -420,6 +420,10 @@ var rules = []rule{
 		pure: true,
 	},
 	{
+		pkg: "dlm/cmd/dlm/internal/slotmark", why: "how a job leaves its slots is a function of events; enclosing and job report them",
+		pure: true,
+	},
+	{
 		pkg: "dlm/cmd/dlm/internal/supervise", why: "it runs a command under locks that are already held, and knows no flags or subcommands",
 		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/jobend", "dlm/cmd/internal/human", slewed, steady}, theirs: []string{"golang.org/x/sys/unix"},
 	},

@@ -235,6 +235,8 @@ var prelude = map[string]string{
 
 	"env": `export DLM_CLUSTERS_FILE=clusters.yaml; echo 'clusters: {prod: {server: "a.example:50051"}}' >clusters.yaml`,
 
+	"mark": `echo '{pool: phones, slots: [{name: pixel}]}' | dlm pools apply -`,
+
 	"certs issue":     `dlm certs ca`,
 	"rights withdraw": `dlm rights token ci`,
 	"pools":           `dlm pools set gpus --size 4`,
@@ -244,7 +246,7 @@ var prelude = map[string]string{
 }
 
 // Programs that examples run.
-const programs = `for p in report.sh deploy migrate read-it; do printf '#!/bin/sh\necho "$0 ran under $DLM_LOCK"\n' >$p; chmod +x $p; done
+const programs = `for p in report.sh deploy migrate read-it test reset; do printf '#!/bin/sh\necho "$0 ran under $DLM_LOCK"\n' >$p; chmod +x $p; done
 `
 
 // notRun are the subcommands whose examples no test runs, and why.

@@ -156,7 +156,7 @@ func (j drawnJob) hasDeadline() bool {
 }
 
 // survives says whether a worker is still running when the next holder starts, by the table in
-// docs/jobs.md. known is false if that is up to the worker's parent, which may run out of time.
+// docs/cli.md. known is false if that is up to the worker's parent, which may run out of time.
 func (j drawnJob) survives(k workerKind) (survives, known bool) {
 	switch {
 	case k.nested:

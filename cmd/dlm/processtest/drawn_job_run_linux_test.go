@@ -22,7 +22,7 @@ var (
 	jobsBin  = flag.String("jobs-bin", "", "a `directory` with another release's dlm for TestDrawnJobs")
 )
 
-// A job behaves under dlm as under flock, except as docs/jobs.md says.
+// A job behaves under dlm as under flock, except as docs/cli.md says.
 func TestDrawnJobs(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("flock"); err != nil {

@@ -98,7 +98,7 @@ var validArguments = map[string]string{
 	"members remove": "m", "members keep": "m", "members replace": "m n", "backup": "b",
 	"pools apply": "pool.yaml", "pools set": "p --size 1", "pools disable": "p 0", "pools enable": "p 0", "pools rm": "p",
 	"rights set": "rights.txt", "rights test": "- operate", "rights token": "ci", "rights withdraw": "ci",
-	"limits set": "default-ttl 1m", "env": "c", "members recover": "d", "members set-aside": "d",
+	"mark": "--clean", "limits set": "default-ttl 1m", "env": "c", "members recover": "d", "members set-aside": "d",
 	"restore": "b --check", "certs issue": "n", "debug wal": "d",
 }
 
@@ -118,6 +118,7 @@ var provocations = map[string]string{
 	"change 71":           `eval "$(dlm acquire read --ttl 30s --shared --export)"; dlm change --exclusive --try`,
 	"change 73":           `eval "$(dlm acquire a --ttl 30s --export)"; dlm change --pool`,
 	"release 70":          `dlm release a --session 1`,
+	"mark 70":             `DLM_LOCK=a DLM_TOKEN=1 DLM_HOLD=./none dlm mark --clean`,
 	"check 70":            `dlm check a 1`,
 	"append 70":           `dlm append a f --session 1 --data x`,
 	"append 71":           `dlm append held g --try --data x`,

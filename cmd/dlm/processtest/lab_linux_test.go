@@ -148,7 +148,6 @@ func TestSeparateHold(t *testing.T) {
 				dlm lock phones --select os=ios --separate -- sh -c "echo \$DLM_SLOT_NAME \$DLM_SLOTS \${DLM_SLOT_NFC-unset} \${DLM_SLOT_0_NFC-unset}
 					echo $outer \$DLM_SESSION \$DLM_TOKEN | xargs -n1 | sort -u | wc -l; dlm renew >/dev/null"
 				dlm locks phones | grep -c held' | xargs
-			dirt moto ipad
 			ios --separate -- echo without an enclosing hold`, []string{"iphone 2 unset unset 4 1", "without an"}},
 		"three levels": {
 			`
@@ -188,9 +187,9 @@ func TestSeparateHold(t *testing.T) {
 			kill $!; wait $job`, []string{"may be a deadlock", ": behind whole", "queued behind whole", "both"}},
 		"a loss or a signal": {`
 			both() { pixel -- bash -c 'export OUTER=$DLM_TOKEN PID=$PPID; exec dlm lock phones --select os=ios --separate -- "$@"' - \
-				sh -c "trap 'exit 0' TERM; $1; while :; do sleep 0.05; done"; }
-			clean() { idle; dirt pixel moto iphone ipad; pixel -- true; ios -- true; }
-			pixel -- true; ios -- true
+				sh -c "trap 'exit 0' TERM; dlm mark --clean; $1; while :; do sleep 0.05; done"; }
+			clean() { idle; dirt pixel moto iphone ipad; pixel -- dlm mark --clean; ios -- dlm mark --clean; }
+			pixel -- dlm mark --clean; ios -- dlm mark --clean
 			exits 70 both 'dlm revoke phones --token $DLM_TOKEN'; clean
 			exits 70 both 'dlm revoke phones --token $OUTER'; clean
 			both 'kill $PID'; clean`, []string{"lost, the command was terminated"}},
@@ -204,7 +203,7 @@ func TestLateSignalLeavesSlotDirty(t *testing.T) {
 	for _, signal := range []string{"TERM", "INT", "HUP", "QUIT"} {
 		cases[signal] = labCase{`
 			state() { cut -d' ' -f3 /proc/$1/stat 2>/dev/null; }
-			job='read -r _ _ _ _ watchdog _ </proc/$$/stat; kill -STOP $watchdog; echo $$ $watchdog >new; mv new pids'
+			job='dlm mark --clean; read -r _ _ _ _ watchdog _ </proc/$$/stat; kill -STOP $watchdog; echo $$ $watchdog >new; mv new pids'
 			for counts in $(yes no | head -20); do
 				rm -f pids; env --default-signal dlm lock phones --select name=pixel -- sh -c "$job" &
 				until test -e pids; do sleep 0.02; done; read -r child watchdog <pids

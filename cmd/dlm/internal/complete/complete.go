@@ -141,3 +141,16 @@ func completeClusters(g *cli.Globals) cobra.CompletionFunc {
 		return g.ClusterNames(), cobra.ShellCompDirectiveNoFileComp
 	}
 }
+
+// Among completes the first argument from words that need no server.
+func Among(words func() []string) cobra.CompletionFunc {
+	return func(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		var found offers
+		for _, word := range words() {
+			if len(args) == 0 && strings.HasPrefix(word, prefix) {
+				found.add(word)
+			}
+		}
+		return found.lines, cobra.ShellCompDirectiveNoFileComp
+	}
+}

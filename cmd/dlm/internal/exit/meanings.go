@@ -93,6 +93,11 @@ func meaningsOf(subcommand string) meanings {
 		return locking().with(meanings{Absent: noPool})
 	case "renew", "release":
 		return writing().with(meanings{Lost: lockLost})
+	case "mark":
+		return local().with(meanings{
+			Failed: "a nested command still uses the slots, or any other error",
+			Lost:   "the lock was lost, or the enclosing 'dlm lock' has exited or is unreachable",
+		})
 	case "check":
 		return reading().with(meanings{0: "the token holds the lock", Lost: "the token is not current"})
 	case "append":

@@ -4,7 +4,7 @@ import "testing"
 
 func TestJobThatRanOutOfTimeHasFailed(t *testing.T) {
 	e := ending{started: true, outOfTime: true}
-	if status := *e.outcome().ExitStatus; status != 1 || e.leavesSlotsClean() {
-		t.Errorf("the history gets the exit status %d, and the slots are clean: %t", status, e.leavesSlotsClean())
+	if status := *e.outcome().ExitStatus; status != 1 {
+		t.Errorf("the history gets the exit status %d", status)
 	}
 }

@@ -105,6 +105,23 @@ func TestTermAfterCtrlC(t *testing.T) {
 	}
 }
 
+// The job of a lock may spare a process that still uses its device.
+func TestSurvivorsIncludeProcessesOutsideTheJob(t *testing.T) {
+	daemon := []Process{{ID: ID{PID: 20}, Parent: dlmPID, Group: 20, Session: 20}}
+	for _, how := range []Exit{Success, Failure, Stopped} {
+		m := newTestMachine(time.Hour)
+		m.ForwardTerm()
+		if m.Step(0, daemon); len(m.Survivors()) > 0 {
+			t.Errorf("%v has outlived a command that still runs", m.Survivors())
+		}
+		m.Exited(0, how)
+		m.Step(0, daemon)
+		if m.Step(tick, nil); !slices.Equal(m.Survivors(), daemon) {
+			t.Errorf("after the exit %d, the survivors are %v", how, m.Survivors())
+		}
+	}
+}
+
 func TestLeftoversAreNamedOnceAndFailAfterTenMinutes(t *testing.T) {
 	table := []Process{{ID: ID{PID: 20}, Parent: dlmPID, Group: 20, Session: callerPID}}
 	m := newTestMachine(time.Hour)

@@ -19,6 +19,7 @@ var commandSynonyms = map[string][]string{
 	"renew":    {"refresh", "extend", "keepalive", "keep-alive", "heartbeat", "touch"},
 	"release":  {"unlock", "free", "drop"},
 	"check":    {"verify", "test", "held"},
+	"mark":     {"clean", "dirty", "taint"},
 	"append":   {"put", "write", "add", "echo"},
 	"cat":      {"get", "read", "download", "tail"},
 	"files":    {"dir"},

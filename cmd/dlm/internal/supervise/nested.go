@@ -1,6 +1,7 @@
 package supervise
 
 import (
+	"sync"
 	"time"
 
 	"dlm/cmd/dlm/internal/jobend"
@@ -44,7 +45,13 @@ type Step struct {
 // connection that the process passes on to its children, or 0 if that is unknown.
 func (n *Nested) Enter(pid int, socket uint64) (s Step, ok bool) {
 	s.id, s.visible = identify(pid)
-	s.hasLeftovers = watchLeftovers(pid, socket, n.terminatedSuSessions)
+	var searching sync.Mutex // AtWork may run beside AwaitConnection
+	search := watchLeftovers(pid, socket, n.terminatedSuSessions)
+	s.hasLeftovers = func() bool {
+		searching.Lock()
+		defer searching.Unlock()
+		return search()
+	}
 	select {
 	case n.entered <- s.id:
 		return s, true
@@ -57,6 +64,9 @@ func (s Step) runs() bool {
 	now, alive := identify(s.id.PID)
 	return s.visible && alive && now == s.id
 }
+
+// AtWork reports whether AwaitConnection or AwaitExit would have to wait.
+func (s Step) AtWork(connected bool) bool { return s.runs() || connected && s.hasLeftovers() }
 
 // AwaitExit waits for the command's exit. If dlm cannot see the process, it returns at once.
 func (s Step) AwaitExit() {

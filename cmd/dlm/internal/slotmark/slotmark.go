@@ -1,0 +1,143 @@
+// Package slotmark decides how `dlm lock` releases the named slots of one hold: as dirty, as clean, or
+// disabled. Events go in, in the order in which dlm learns of them, and a [Verdict] comes out.
+//
+//	          Say(Clean)                 Signaled, NestedBegan
+//	dirty -----------------> clean ------------------------------> voided
+//	  ^                       | ^                                    |
+//	  +------ Say(Dirty) -----+ +------------ Say(Clean) ------------+
+//
+// Only the job knows the state of its device, so nothing but its word leads to clean. Whatever may have
+// disturbed the device since then voids that word. Nothing undoes Say(Disable).
+package slotmark
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+)
+
+// Mark is what a job says about its slots.
+type Mark string
+
+// The marks. They are sent over the control socket, so they must not change.
+const (
+	Clean   Mark = "clean"
+	Dirty   Mark = "dirty"
+	Disable Mark = "disable"
+)
+
+// Statement is one call of `dlm mark`.
+type Statement struct {
+	Mark Mark
+	// Why is the reason for Disable, and may be empty.
+	Why string
+	// Nested: it comes from a nested command that shares the hold, and so sees only a part of it.
+	Nested bool
+}
+
+// The reasons for which [Machine.Say] refuses a statement.
+var (
+	ErrUnknown = errors.New("unknown mark")
+	ErrNested  = errors.New("a nested command can only mark the slots as dirty")
+	ErrInUse   = errors.New("a nested command still uses the slots")
+	ErrEnded   = errors.New("the job has ended")
+)
+
+// Cause is why the mark Clean no longer counts.
+type Cause int
+
+// The causes.
+const (
+	NotVoided Cause = iota
+	Loss
+	Signal
+	NestedUse
+	Outlived
+)
+
+// Machine follows one hold. The zero value is ready for use. It is not safe for concurrent use.
+type Machine struct {
+	said   Mark  // the last of Clean and Dirty, or ""
+	voided Cause // the first since then; it matters only for Clean
+
+	disable bool
+	why     string
+
+	nested []uint64 // the nested commands that are at work
+	ended  bool
+}
+
+// Say records a statement, unless it returns an error.
+func (m *Machine) Say(s Statement) error {
+	switch {
+	case s.Mark != Clean && s.Mark != Dirty && s.Mark != Disable:
+		return ErrUnknown
+	case m.ended:
+		return ErrEnded
+	case s.Nested && s.Mark != Dirty:
+		return ErrNested
+	case s.Mark == Clean && len(m.nested) > 0: // its end would void the mark
+		return ErrInUse
+	case s.Mark == Disable:
+		m.disable, m.why = true, cmp.Or(s.Why, m.why)
+	default:
+		m.said, m.voided = s.Mark, NotVoided
+	}
+	return nil
+}
+
+// NestedBegan reports a nested command that shares the hold, before it starts.
+func (m *Machine) NestedBegan(id uint64) {
+	m.nested = append(m.nested, id)
+	m.void(NestedUse)
+}
+
+// NestedEnded reports the end of that command. It may be repeated.
+func (m *Machine) NestedEnded(id uint64) {
+	m.nested = slices.DeleteFunc(m.nested, func(other uint64) bool { return other == id })
+}
+
+// Signaled reports a signal that asks the job to end, or that has ended its command. An earlier signal
+// does not count, so that a cancelled job can still reset its device.
+func (m *Machine) Signaled() { m.void(Signal) }
+
+func (m *Machine) void(why Cause) { m.voided = cmp.Or(m.voided, why) }
+
+// Soiled reports whether the job has said that the slots are unfit, whatever they were at the grant.
+func (m *Machine) Soiled() bool { return m.said == Dirty || m.disable }
+
+// Ending is what dlm knows once the job has ended. A loss and a process that outlives the command void
+// even a later mark, because the job cannot make up for either.
+type Ending struct {
+	Lost     bool
+	Outlived bool
+	// Disable is the reason for which --disable-on-exit applies, or "".
+	Disable string
+}
+
+// Verdict is what the release says about the slots.
+type Verdict struct {
+	Clean   bool
+	Disable bool
+	Why     string // for Disable; empty if nobody has given a reason
+	// Voided is why the slots stay dirty although the job's last word was Clean.
+	Voided Cause
+}
+
+// End returns the verdict. Say refuses all statements from then on.
+func (m *Machine) End(e Ending) Verdict {
+	m.ended = true
+	if e.Outlived { // these two replace an earlier cause, because they make dlm send signals itself
+		m.voided = Outlived
+	}
+	if e.Lost {
+		m.voided = Loss
+	}
+	switch {
+	case m.disable || e.Disable != "": // not clean, because the server may refuse to disable them
+		return Verdict{Disable: true, Why: cmp.Or(m.why, e.Disable)}
+	case m.said != Clean:
+		return Verdict{}
+	}
+	return Verdict{Clean: m.voided == NotVoided, Voided: m.voided}
+}
