@@ -13,6 +13,9 @@
 //
 // A recipe may have a flaw only if the section of the manual that shows it says so: see caveat.
 //
+// Some recipes also promise an order, a newest build or a device. Their own tests run several jobs at
+// once, and kill or cancel one of them, or kill the leader.
+//
 // No flaw depends on a duration. The test waits for each right reaction, and its pauses only give a
 // wrong one the time to show. Every TTL is raised to an hour.
 //

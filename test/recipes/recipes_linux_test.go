@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ type recipe struct {
 	special   []fault // those of specialFaults that it meets
 	viaNginx  bool
 	caveats   []caveat
+	caveatsIn string // the heading of an earlier section that states them for this recipe too
 }
 
 // A job is the scripts of a recipe. Each runs in a shell of its own.
@@ -60,6 +62,11 @@ func inContainer(says string) caveat {
 	return caveat{says: says, flaws: []flaw{startsCancelled, leavesLock}, faults: []fault{noSignal}}
 }
 
+var stepCaveats = []caveat{
+	whenKilled("A dead runner's lock expires after 30 s"),
+	inContainer("In a GitHub job with `container:`, which gets no signal, it can even with `exec`"),
+}
+
 var recipes = []recipe{
 	{
 		name: "command", page: "docs/cli.md", heading: "Run a command under a lock", lock: "nightly-report",
@@ -81,14 +88,18 @@ var recipes = []recipe{
 	},
 	{
 		name: "step", page: "docs/pipelines.md", heading: "Lock one step", lock: "deploy/shop",
-		read: func(s section) job {
-			return script(strings.Replace(s.command("dlm lock"), "sleep 600 &", "./work", 1))
-		},
-		stopsWork: true, phases: always, special: []fault{noSignal},
-		caveats: []caveat{
-			whenKilled("A dead runner's lock expires after 30 s"),
-			inContainer("In a GitHub job with `container:`, which gets no signal, it can even with `exec`"),
-		},
+		read:      func(s section) job { return script(s.command("dlm lock")) },
+		stopsWork: true, phases: always, special: []fault{noSignal}, caveats: stepCaveats,
+	},
+	{
+		name: "urgent", page: "docs/pipelines.md", heading: "Let an urgent job pass the queue", lock: "deploy/shop",
+		read:      func(s section) job { return script(s.command("dlm lock")) },
+		stopsWork: true, phases: always, special: []fault{noSignal}, caveats: stepCaveats, caveatsIn: "Lock one step",
+	},
+	{
+		name: "newest", page: "docs/pipelines.md", heading: "Deploy only the newest build", lock: "deploy/shop",
+		read:      func(s section) job { return script(s.block("dlm lock")) },
+		stopsWork: true, phases: always, special: []fault{noSignal}, caveats: stepCaveats, caveatsIn: "Lock one step",
 	},
 	{
 		name: "steps", page: "docs/pipelines.md", heading: "Hold a lock across steps", lock: "staging",
@@ -215,14 +226,17 @@ func passRecipe(s section) job {
 
 // load returns the recipe's job, and drops the caveats that the manual does not state.
 func (r *recipe) load(t *testing.T) job {
-	s := readSection(t, r.page, r.heading)
+	s := readSection(t, r.page, cmp.Or(r.caveatsIn, r.heading))
+	if r.caveatsIn != "" && !s.says("also apply to the next two recipes") {
+		t.Errorf("%s does not extend the caveats of %q to the recipe %s", r.page, r.caveatsIn, r.name)
+	}
 	r.caveats = slices.DeleteFunc(slices.Clone(r.caveats), func(c caveat) bool {
 		if !s.says(c.says) {
 			t.Errorf("%s, beside the recipe %s, does not say: %s", r.page, r.name, c.says)
 		}
 		return !s.says(c.says)
 	})
-	return r.read(s)
+	return r.read(readSection(t, r.page, r.heading))
 }
 
 func (r recipe) meets(f fault) bool {

@@ -119,7 +119,7 @@ func (tr *trial) workspace() string {
 	dir := tr.t.TempDir()
 	self, err := os.Executable()
 	check(tr.t, err)
-	for _, name := range []string{"work", "report.sh", "deploy", "tofu"} {
+	for _, name := range []string{"work", "report.sh", "deploy", "tofu", "test"} {
 		check(tr.t, os.Symlink(self, filepath.Join(dir, name)))
 	}
 	wrapper := readFile(tr.t, "examples/terraform/own-group")
@@ -139,7 +139,7 @@ func (tr *trial) environment(dir, issuer string) []string {
 		"DLM_SERVER=" + servers, "DLM_CLUSTERS_FILE=" + os.DevNull, envWork + "=" + tr.work.address,
 		"ACTIONS_ID_TOKEN_REQUEST_URL=" + issuer + "/?api-version=2.0", "ID_TOKEN=token",
 		fmt.Sprintf("CI_JOB_ID=%d-%s", os.Getpid(), tr.lock),
-		"BUILD=" + build,
+		"BUILD=" + build, "CLASS=normal",
 		"BUILD_URL=https://ci.example/1", "CI_JOB_URL=https://ci.example/1", "GITHUB_SERVER_URL=https://ci.example",
 	}
 }
