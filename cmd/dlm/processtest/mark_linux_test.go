@@ -73,7 +73,7 @@ func TestMarkIsVoidedBySignals(t *testing.T) {
 		"to dlm, which has no time to forward it": {`
 			job 'dlm mark --clean; kill -HUP $PPID; sleep 0.1' || true; dirty 1`, []string{"a signal afterwards"}},
 		"to the group": {`
-			job 'trap "exit 0" HUP; dlm mark --clean; kill -HUP 0'; dirty 1`, []string{"a signal afterwards"}},
+			job 'trap "exit 0" HUP; dlm mark --clean; kill -HUP 0' || test $? = 129; dirty 1`, []string{"a signal afterwards"}},
 		"to the command alone": {`
 			ulimit -c 0
 			exits 143 job 'dlm mark --clean; kill $$'; dirty 1
