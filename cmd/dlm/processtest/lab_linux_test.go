@@ -1,6 +1,10 @@
 package processtest
 
-import "testing"
+import (
+	"testing"
+
+	"dlm/grpcserver"
+)
 
 // withLab is withPhones with more phones, and with versions and hosts.
 const withLab = withPhones + `
@@ -48,19 +52,44 @@ func TestOperatorsSelect(t *testing.T) {
 		"a broken phone stays out after a drain": {`
 			dlm pools disable phones moto --why 'swollen battery'
 			for twice in 1 2; do dlm pools disable phones --select host=rack3 --why 'new hub' --wait; done
-			disabled moto iphone ipad
+			disabled moto iphone ipad; dlm pools | tr -s ' ' | grep -c 'phones moto' | grep -x 2
+			exits 2 dlm pools enable phones --select host=rack3; exits 2 dlm pools enable phones
+			exits 2 dlm pools enable phones iphone moto
 			dlm pools enable phones --select host=rack3 --why=; disabled moto iphone ipad
 			for twice in 1 2; do dlm pools enable phones --select host=rack3 --why 'new hub'; done
 			disabled moto
-			dlm pools enable phones --select host=rack3; disabled`, []string{
-			"disabled slots iphone,ipad (1 in service", "skipped slot moto, disabled earlier: swollen battery",
-			"disabled no slots (1 in service", "drained slots moto,iphone,ipad", "enabled slots iphone,ipad (3 in service",
+			dlm pools enable phones --select host=rack3 --all; disabled`, []string{
+			"disabled slots moto,iphone,ipad (1 in service", "disabled no slots (1 in service", "drained slots moto,iphone,ipad",
+			"say which reason is over", `several reasons for slot moto, such as "swollen battery", "new hub"`,
+			"enabled slots iphone,ipad (3 in service", "skipped slot moto, still disabled: swollen battery\n",
 			"enabled no slots (3 in service", "enabled slot moto",
+		}},
+		"drains overlap, and a phone breaks in them": {`
+			hold a --select name=moto
+			dlm pools disable phones --select host=rack3 --why hub; dlm pools disable phones --select 'version>=14' --why update
+			free a; dlm pools disable phones moto
+			dlm pools phones -o json | tr -d ' \n'
+			dlm pools enable phones --why hub; disabled pixel moto iphone ipad
+			dlm pools enable phones pixel ipad --why update -o json | tr -d ' \n'; disabled moto iphone
+			dlm pools enable phones iphone; dlm pools enable phones --all; disabled`, []string{
+			`"why":"hub;update"`, `"reasons":[{"why":"hub"`, "enabled no slots", "skipped slot moto, still disabled without a reason",
+			"skipped slots pixel,iphone,ipad, still disabled: update", `"changed":["pixel","ipad"],"skipped":[]`, "enabled slot moto",
+		}},
+		"a pool without names": {`
+			dlm pools set gpus --size 2
+			for why in fan freeze 3 4; do dlm pools disable gpus 0 1 --why $why; done
+			if dlm pools disable gpus 1 --why 5; then false; fi
+			for why in 3 4; do dlm pools enable gpus --why $why; done
+			exits 71 dlm lock gpus --pool --try -- true
+			dlm lock gpus --pool -- true 2>log & until test -s log; do sleep 0.1; done; cat log; dlm locks gpus
+			dlm pools enable gpus 1 --why fan; dlm pools enable gpus --why freeze; wait $!`, []string{
+			"too many reasons for slot 1", `no slot is in service; disabled for "fan", "freeze"`, `disabled for "fan", "freeze")`,
+			`more slot in service; disabled for "fan", "freeze"`, "enabled slot 1 (", "skipped slot 0, still disabled: fan",
 		}},
 		"nothing to do leaves slot 0 alone": {
 			`
 			for twice in 1 2; do dlm pools disable phones --select os=ios -o json | tr -d ' \n'; done; disabled iphone
-			dlm pools disable phones pixel; dlm pools enable phones --select os=ipados; disabled pixel iphone`,
+			dlm pools disable phones pixel; dlm pools enable phones --select os=ipados --all; disabled pixel iphone`,
 			[]string{`"changed":["iphone"],"skipped":[]`, `"changed":[],"skipped":[{"slot":2,"name":"iphone"`},
 		},
 		"the wait covers skipped slots": {
@@ -74,23 +103,38 @@ func TestOperatorsSelect(t *testing.T) {
 			seq -f '  - {name: tab-%g, os: tab}' 200 >>file; dlm pools apply file >/dev/null
 			names=$(seq -s, -f tab-%g 200)
 			dlm pools disable phones --select os=tab | grep -F "disabled slots $names ("
-			dlm pools enable phones --select os=tab | grep -F "enabled slots $names ("`, []string{"204 in service"}},
+			dlm pools enable phones --select os=tab --all | grep -F "enabled slots $names ("`, []string{"204 in service"}},
 		"mistakes": {
 			`
 			dlm pools set plain --size 2
-			for verb in '' disable enable; do
+			for verb in '' disable 'enable --all'; do
 				exits 73 dlm pools $verb phones --select os=beos
 				exits 2 dlm pools $verb plain --select os=ios
 				exits 2 dlm pools $verb phones --select ''
 				exits 2 dlm pools $verb --select os=ios
 			done
 			exits 2 dlm pools disable phones pixel --select os=ios
-			exits 2 dlm pools enable phones pixel --why x
+			exits 2 dlm pools enable phones pixel --why x --all
 			exits 2 dlm pools phones --select os=ios --inventory
 			exits 2 dlm pools phones --select os=android,version>=13; disabled`,
 			[]string{`no slot of the pool "phones" matches "os=beos"`, "needs named slots", "the selector is empty", "redirection"},
 		},
 	})
+}
+
+func TestOlderClusterKeepsOneReason(t *testing.T) {
+	t.Parallel()
+	addr, _ := startServerOn(t, t.TempDir(), func(o *grpcserver.Options) { o.CompatibleWith = "0.11" })
+	wantOutput(t, addr, withLab+`
+		dlm pools disable phones moto --why battery
+		dlm pools disable phones --select host=rack3 --why hub
+		exits 2 dlm pools enable phones --select host=rack3
+		if dlm pools enable phones --why hub || dlm pools enable phones moto --why hub; then false; fi
+		disabled moto iphone ipad
+		dlm pools enable phones iphone; dlm pools enable phones --select host=rack3 --why hub; disabled moto
+		dlm pools enable phones --select host=rack3 --all; disabled`,
+		"disabled slots iphone,ipad (", "skipped slot moto, still disabled: battery", "until all servers run 0.12",
+		"enabled slot iphone", "enabled slot ipad", "enabled slot moto")
 }
 
 func TestShortageIsReported(t *testing.T) {
@@ -107,6 +151,15 @@ func TestShortageIsReported(t *testing.T) {
 			"0 in service, 0 free; disabled: slots iphone,ipad)\n", "0 in service, 0 free; disabled: slots iphone,ipad\n",
 			"selects version>=17, too few in service", "it needs 1 slot with version>=17 (0 in service); disabled: slots iphone,ipad",
 			"2 waiters for 1 slot with version>=17", `"disabled":[2,3],"disabled_names":["iphone","ipad"]`, "phones available",
+		}},
+		"with the reasons, also beyond the listed shortages": {`
+			dlm pools disable phones iphone --why 'new hub'; dlm pools disable phones moto --why battery
+			for n in $(seq 8); do dlm lock phones --select os=ios,x!=$n -q -- true & queued $n; done
+			ios -- true 2>log & until test -s log; do sleep 0.1; done
+			cat log; dlm locks phones | grep 'os=ios (0'; exits 71 ios --try -- true
+			dlm pools enable phones --why 'new hub'; wait`, []string{
+			`disabled: slot iphone for "new hub")`, `(0 in service); disabled: slot iphone for "new hub"`,
+			`waiters; slots with os=ios: 0 in service, 0 free; disabled: slot iphone for "new hub"` + "\n",
 		}},
 		"in a full or paused pool": {`
 			dlm pools disable phones moto iphone ipad; hold a --pool; ios -q -- true & queued 1

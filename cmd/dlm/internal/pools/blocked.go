@@ -115,7 +115,7 @@ func warnIfBlocked(ctx context.Context, c *client.Client, v *View) {
 		who, session = next.Who(), fmt.Sprint(next.Session)
 	}
 	fmt.Fprintf(stdio.Stderr, "dlm: warning: the pool is blocked: no job can pass its next waiter, which %s: %s\n"+
-		"Enable more slots, stop that job, or reject it by disabling a disabled slot again with a new --why.\n"+
+		"Enable more slots, stop that job, or reject it by giving a disabled slot one more reason.\n"+
 		"With the permission to revoke all locks, 'dlm revoke --session %s' ends its waits and holds. "+
 		"First check that 'dlm pools' still shows it waiting.\n",
 		lockview.NeedsSlots(v.MissingSlots), who, session)

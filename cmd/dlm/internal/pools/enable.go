@@ -21,10 +21,10 @@ func newEnable(g *cli.Globals) *cobra.Command {
 	var why string
 	var e client.Enabling
 	cmd := &cobra.Command{
-		Use:   "enable NAME [SLOT... | --select SELECTOR] [--why TEXT | --all]",
+		Use:   "enable NAME [SLOT... | --select SELECTOR]",
 		Short: "Return disabled slots to service",
-		Long: `Removes reasons from slots of the pool NAME, in one change. Without SLOT and --select, that is the
-whole pool. A slot returns to service when it has no reason left, and a named one returns dirty.
+		Long: `Removes reasons from some slots of the pool NAME, or else from all. A slot returns to service when it
+has no reason left, and a named one returns dirty.
 
 Say which reason is over with --why, so that a device stays out if it is also broken or in another
 drain. You can omit --why and --all only for listed slots that have one reason each.
