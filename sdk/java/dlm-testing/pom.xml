@@ -32,7 +32,7 @@
   </dependencies>
 
   <build>
-    <!-- The tests share the client's timeout and its tests of losses. -->
+    <!-- The tests share the client's timeout and its tests of losses and fleets. -->
     <testResources>
       <testResource>
         <directory>../dlm-client/src/test/resources</directory>
@@ -52,6 +52,7 @@
               <testIncludes>
                 <include>dlm/testing/*.java</include>
                 <include>dlm/client/LossRules.java</include>
+                <include>dlm/client/FleetRules.java</include>
               </testIncludes>
             </configuration>
           </execution>

@@ -55,6 +55,60 @@ public interface Dlm extends AutoCloseable {
   /** Follows an election, and tolerates the given time without contact to the cluster. */
   LeaderObserver observe(String name, Duration within);
 
+  /**
+   * Spreads the partitions 0 to n - 1 over all callers with the same name, in any process and
+   * language. The work runs in a new daemon thread for each partition that this call has. The
+   * callers' counts differ by at most one, and callers beyond n stand by. Two calls on one client
+   * are two workers.
+   *
+   * <pre>{@code
+   * dlm.divide("orders", 64, partition -> {
+   *   while (!partition.shouldStop()) {
+   *     consumeBatch(partition.number(), partition.token());
+   *   }
+   * });
+   * }</pre>
+   *
+   * <p>A partition moves only after its work has returned or its lease has expired, and then gets a
+   * higher token. Fence the work's writes with it, because a paused process can outlive its lease.
+   * A join or a leave is balanced within about a second, plus the time that work needs to stop, and
+   * moves only what balance requires. A caller that dies keeps its share until its lease expires.
+   *
+   * <p>Work is told to stop by one interrupt, and by {@link Partition#shouldStop}: when its
+   * partition has to move, on a revocation, as early before an expiry as with {@link
+   * LockRequest#stopEarly}, and when this call is about to end. Work that returns or throws before
+   * that starts again after a second, under the same hold. What it throws is logged. One call never
+   * runs the same partition twice at once.
+   *
+   * <p>The call outlasts outages, losses and an expired access token. It ends only with an
+   * exception, and only after all its work has returned. To leave the fleet, interrupt the calling
+   * thread, or {@linkplain #close close} the client, which waits only 5 seconds.
+   *
+   * <p>The locks are the semaphores {@code NAME/members} and {@code NAME/partitions}. To change n,
+   * stop all callers first.
+   *
+   * @throws InterruptedException if the thread was interrupted
+   * @throws LockLostException if the client was closed
+   * @throws InvalidArgumentException if the name or n is invalid, or the others have another n
+   * @throws DlmException after another error that repeating cannot cure: an {@link
+   *     AccessDeniedException}, {@link TlsException}, {@link ClusterMismatchException} or {@link
+   *     ServerTooOldException}
+   * @throws UnsupportedOperationException in another implementation that does not override it
+   */
+  default void divide(String name, int n, Partition.Work work) throws InterruptedException {
+    throw fleetsUnsupported();
+  }
+
+  /** Like {@link #divide(String, int, Partition.Work)}, with a {@link LockRequest#ttl}. */
+  default void divide(String name, int n, Duration ttl, Partition.Work work)
+      throws InterruptedException {
+    throw fleetsUnsupported();
+  }
+
+  private UnsupportedOperationException fleetsUnsupported() {
+    return new UnsupportedOperationException(getClass().getName() + " does not support divide");
+  }
+
   /** Asks the cluster who holds and awaits a lock. */
   LockState lookup(String name) throws InterruptedException;
 
@@ -92,7 +146,10 @@ public interface Dlm extends AutoCloseable {
   @Override
   void close();
 
-  /** The settings of a client. Files are read again when they change. */
+  /**
+   * The settings of a client. A replaced file is noticed within half a second. If its credentials
+   * are refused, the client goes on with the earlier ones.
+   */
   interface Builder {
     /**
      * Sets the members' addresses, each {@code HOST:PORT} or a list with commas. {@code https://}

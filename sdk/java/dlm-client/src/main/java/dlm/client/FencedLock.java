@@ -1,5 +1,7 @@
 package dlm.client;
 
+import java.time.Duration;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 
 /**
@@ -24,12 +26,24 @@ import java.util.concurrent.locks.Lock;
  * count as an entry. The last {@link #unlock} releases the lock, and then throws that too. A thread
  * that has been told need not unlock. When it locks one of the names again, all of its entries into
  * the lost hold end, and it acquires anew. An {@code unlock} for such an entry throws {@link
- * IllegalMonitorStateException}.
+ * IllegalMonitorStateException}. Unlock all the same, or others wait for a revoked lock for up to a
+ * TTL.
  *
  * <p>Methods that acquire throw {@link UnavailableException} if no server answers. Conditions are
  * not supported.
  */
 public interface FencedLock extends Lock {
+  /**
+   * Like {@link #lockInterruptibly}, with a limit on the wait. Zero or less only tries.
+   *
+   * @throws NotAcquiredException if that time passes. It says what is in the way.
+   */
+  default void lockWithin(Duration wait) throws InterruptedException {
+    if (!tryLock(TimeUnit.NANOSECONDS.convert(wait), TimeUnit.NANOSECONDS)) {
+      throw new NotAcquiredException(this + " was not free within " + wait);
+    }
+  }
+
   /**
    * Returns the current thread's hold, for its token and its loss. End it with {@link #unlock}. It
    * has this lock's names and their tokens. Closing it releases nothing that another lock of the

@@ -54,6 +54,9 @@ public interface Hold extends AutoCloseable {
    * Makes the following release disable the named slots, before any waiter gets them. It needs no
    * {@code pools} permission, and throws as {@link #markClean} does.
    *
+   * <p>Disable at most one device in a JVM. If the runner itself is broken, every device looks
+   * broken to it, and it would disable the whole lab.
+   *
    * @param why an explanation for operators, which is cut to 256 bytes
    */
   default void markDisabled(String why) {
@@ -97,7 +100,11 @@ public interface Hold extends AutoCloseable {
   /** Restarts the hold limit that the lock was acquired with. */
   void extend() throws InterruptedException;
 
-  /** Sets the hold limit to this long from now, which may also shorten it. */
+  /**
+   * Sets the hold limit to this long from now, which may also shorten it. After an interrupt or an
+   * {@link UnavailableException} it may still take effect, so the shorter limit applies until a
+   * later extension succeeds.
+   */
   void extend(Duration limit) throws InterruptedException;
 
   /** Like {@link #extend(Duration)}, without blocking. */

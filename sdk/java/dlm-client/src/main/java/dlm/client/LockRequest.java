@@ -114,6 +114,10 @@ public interface LockRequest {
    * <p>Cancelling a dependent stage cancels this future too, unless it has just completed. That
    * stage would then never see the hold, so prefer to cancel this future itself. A {@code get} that
    * times out cancels nothing. {@link #callLockedAsync} leaves no hold behind in either case.
+   *
+   * <p>A timeout on {@code allOf}, or on another future's {@code thenCompose}, does not end the
+   * wait, and cancelling Kotlin's {@code await()} can drop a grant that has just arrived. So limit
+   * the wait with {@link #waitAtMost}, and close the hold if {@code cancel} comes too late.
    */
   CompletableFuture<Hold> acquireAsync();
 
@@ -154,6 +158,9 @@ public interface LockRequest {
    * withdraws the acquire. Work that has started keeps the lock until its stage completes. That
    * stage is never cancelled, because this would complete it without stopping the work. Once the
    * work has started, ending one dependent stage affects neither the future nor its other stages.
+   *
+   * <p>If the hold was lost, the future fails with {@link LockLostException}, unless the work has
+   * failed too. A loss does not cancel the work.
    */
   default <T extends @Nullable Object> CompletableFuture<T> callLockedAsync(
       Function<? super Hold, ? extends CompletionStage<T>> work) {

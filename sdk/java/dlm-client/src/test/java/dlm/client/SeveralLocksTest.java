@@ -2,6 +2,7 @@ package dlm.client;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
 import java.util.ArrayList;
@@ -19,7 +20,9 @@ class SeveralLocksTest extends ServerTestBase {
     Hold busy = rival.lock(names.get(1)).ttl(HOUR).acquire();
     LockRequest both = dlm.lockAll(names).waitAtMost(Duration.ofMillis(1));
     String message = assertThrows(NotAcquiredException.class, both::acquire).getMessage();
-    assertEquals("the lock \"" + name + "\" and 1 more were not all free within 1 ms", message);
+    String first = "the lock \"" + name + "\" and 1 more were not all free within 1 ms: ";
+    assertTrue(message.startsWith(first), message);
+    assertTrue(message.contains(names.get(1)) && message.contains("held by \"rival\""), message);
     busy.close();
   }
 

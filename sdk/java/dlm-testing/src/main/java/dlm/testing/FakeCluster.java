@@ -82,6 +82,26 @@ public final class FakeCluster implements AutoCloseable {
     run(() -> server.locks.holdersOf(name).forEach(hold -> server.locks.expire(hold.claim)));
   }
 
+  /**
+   * Like {@link #lose}, for the holder of one slot. {@code loseSlot("orders/partitions", 3)} takes
+   * one partition from a fleet's worker.
+   *
+   * @throws InvalidArgumentException if nobody holds that slot
+   */
+  public void loseSlot(String name, int slot) {
+    run(() -> server.locks.expire(server.locks.holdOfSlot(name, slot).claim));
+  }
+
+  /**
+   * Like {@link #lose}, for every hold of the clients with a label: for example one worker of a
+   * fleet. They can lock again.
+   *
+   * @throws InvalidArgumentException if they hold nothing
+   */
+  public void loseClient(String label) {
+    run(() -> server.locks.holdsOfClients(label).forEach(hold -> server.locks.expire(hold.claim)));
+  }
+
   /** Revokes a lock without an explanation: see {@link #revoke(String, String)}. */
   public void revoke(String name) {
     revoke(name, "");

@@ -31,11 +31,16 @@ final class Grant {
     this.lock = lock;
     this.token = token;
     this.granted = granted;
-    slots = lock.lowestFreeSlots(claim);
+    slots = lock.slotsFor(claim, token);
   }
 
   boolean isCurrent() {
     return state == State.CURRENT;
+  }
+
+  boolean hasSlot(int slot) {
+    return slots.stream()
+        .anyMatch(range -> slot >= range.getFirst() && slot - range.getFirst() < range.getCount());
   }
 
   long holdDeadline() {

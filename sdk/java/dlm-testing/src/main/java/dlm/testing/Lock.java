@@ -125,11 +125,15 @@ final class Lock {
     return lowestFreeSlots(claim).stream().mapToLong(SlotRange::getCount).sum() == claim.weight();
   }
 
+  /** Returns the slots of a claim that is admitted, and gets this token. */
+  List<SlotRange> slotsFor(Claim claim, long token) {
+    return isNamedPool()
+        ? new NamedQueue(this, requirePool()).spreadSlots(claim, token)
+        : lowestFreeSlots(claim);
+  }
+
   /** Returns as many slots as a claim needs, or fewer. A weight may be too large to list them. */
-  List<SlotRange> lowestFreeSlots(Claim claim) {
-    if (isNamedPool()) {
-      return new NamedQueue(this, requirePool()).lowestFreeSlots(claim);
-    }
+  private List<SlotRange> lowestFreeSlots(Claim claim) {
     long bound = pool == null ? claim.permits() : Math.min(pool.size, claim.permits());
     List<SlotRange> unusable = new ArrayList<>(List.of(range(bound, 0)));
     holders.forEach(hold -> unusable.addAll(hold.slots));

@@ -14,6 +14,7 @@ import dlm.v1.Dlm.Ending;
 import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.Request;
 import java.util.ArrayDeque;
+import java.util.Comparator;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
@@ -48,6 +49,27 @@ final class LockTable {
     return holders;
   }
 
+  Grant holdOfSlot(String name, int slot) {
+    return holdersOf(name).stream()
+        .filter(hold -> hold.hasSlot(slot))
+        .findFirst()
+        .orElseThrow(() -> Rejection.invalid("nobody holds slot " + slot + " of \"" + name + "\""));
+  }
+
+  /** Returns at least one hold, of any lock. */
+  List<Grant> holdsOfClients(String label) {
+    List<Grant> holds =
+        locks.values().stream()
+            .flatMap(lock -> lock.holders.stream())
+            .filter(hold -> hold.claim.session.label.equals(label))
+            .sorted(Comparator.comparingLong(hold -> hold.token))
+            .toList();
+    if (holds.isEmpty()) {
+      throw Rejection.invalid("no client with the label \"" + label + "\" holds a lock");
+    }
+    return holds;
+  }
+
   void acquire(Session session, Request request) {
     Acquire acquire = request.getAcquire();
     Stream<String> names =
@@ -61,14 +83,19 @@ final class LockTable {
     if (claim.isGrantable()) {
       grant(claim);
     } else if (acquire.hasWaitNanos() && acquire.getWaitNanos() == 0) {
-      refuse(claim, REASON_NOT_ACQUIRED);
+      refuseAsBusy(claim, REASON_NOT_ACQUIRED);
     } else if (acquire.hasWaitNanos()) {
-      claim.timeout = after(acquire.getWaitNanos(), () -> refuse(claim, REASON_WAIT_TIMEOUT));
+      claim.timeout = after(acquire.getWaitNanos(), () -> refuseAsBusy(claim, REASON_WAIT_TIMEOUT));
     }
   }
 
   void refuse(Claim claim, Reason reason) {
     endWait(claim, Answer.newBuilder().setReason(reason));
+  }
+
+  private void refuseAsBusy(Claim claim, Reason reason) {
+    String obstacle = Obstacles.describe(claim, deadlines.now());
+    endWait(claim, Answer.newBuilder().setReason(reason).setDetail(obstacle));
   }
 
   void endWait(Claim claim, Answer.Builder answer) {

@@ -3,18 +3,27 @@ package dlm.testing;
 import dlm.v1.Dlm.SlotRange;
 import java.util.BitSet;
 import java.util.List;
+import java.util.stream.LongStream;
 
 /** The queue rule of a named pool: nobody gets a slot that an older waiter claims. */
 record NamedQueue(Lock lock, Pool pool) {
+  private static final long GOLDEN_RATIO = 0x9e3779b97f4a7c15L;
+
   boolean admits(Claim claim) {
     return claim.isShared()
         ? availableTo(claim).cardinality() >= claim.weight()
         : blockedFor(claim).isEmpty();
   }
 
-  List<SlotRange> lowestFreeSlots(Claim claim) {
-    return availableTo(claim).stream()
-        .limit(claim.weight())
+  /** Chooses as a server does, so that a lab's devices wear evenly. */
+  List<SlotRange> spreadSlots(Claim claim, long token) {
+    int[] free = availableTo(claim).stream().toArray();
+    long hash = token * GOLDEN_RATIO;
+    // Math.unsignedMultiplyHigh, which Java 17 lacks.
+    long start = Math.multiplyHigh(hash, free.length) + (hash < 0 ? free.length : 0);
+    return LongStream.range(start, start + claim.weight())
+        .mapToInt(index -> free[(int) (index % free.length)])
+        .sorted()
         .mapToObj(number -> pool.inventory.describe(number, !pool.clean.get(number)))
         .toList();
   }

@@ -7,13 +7,16 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dlm.client.Dlm;
 import dlm.client.FencedLock;
+import dlm.client.Hold;
 import dlm.client.InvalidArgumentException;
 import dlm.client.LockLostException;
 import dlm.client.LockRequest;
 import dlm.client.NotFoundException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -53,13 +56,34 @@ class NamedSlotsTest {
 
   @Test
   void reentryGetsOnlyMatchingSlots() {
+    fake.disableSlot("phones", "iphone"); // otherwise any phone could be granted
     FencedLock outer = enter(phones, "pixel");
+    fake.enableSlot("phones", "iphone");
     FencedLock inner = enter(android, "pixel");
     enter(phones.select("os=ios"), "iphone").unlock();
     outer.unlock();
     assertEquals(Optional.empty(), android.tryAcquire());
     inner.unlock();
     assertEquals(List.of(), fake.holders("phones"));
+  }
+
+  @Test
+  void grantsAreSpreadAsOnAServer() throws Exception {
+    fake.applyInventory(
+        "lab", IntStream.range(0, 5).mapToObj(i -> Map.of("name", "phone" + i)).toList());
+    List<List<Integer>> granted = new ArrayList<>();
+    for (int token = 1; token <= 5; token++) {
+      try (Hold hold = app.pool("lab").weight(2).acquire()) {
+        assertEquals(token, hold.token());
+        granted.add(hold.slots());
+      }
+    }
+    // The golden ratio's multiples have the fractions .62, .24, .85, .47 and .09.
+    assertEquals(
+        List.of(List.of(3, 4), List.of(1, 2), List.of(0, 4), List.of(2, 3), List.of(0, 1)),
+        granted);
+    fake.setPool("gpus", 5);
+    assertEquals(List.of(0), app.pool("gpus").acquire().slots());
   }
 
   @Test
@@ -85,6 +109,7 @@ class NamedSlotsTest {
     "(c[]), true"
   })
   void slotIsCleanOnlyIfEveryEntryHasReported(String steps, boolean dirty) {
+    fake.disableSlot("phones", "iphone"); // so that both locks get the same slot
     FencedLock round = android.asLock();
     FencedLock square = phones.asLock();
     for (char step : steps.toCharArray()) {

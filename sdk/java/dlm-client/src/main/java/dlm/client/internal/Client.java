@@ -7,6 +7,7 @@ import dlm.client.InvalidArgumentException;
 import dlm.client.LeaderObserver;
 import dlm.client.LockRequest;
 import dlm.client.LockState;
+import dlm.client.Partition;
 import dlm.client.StoredFile;
 import dlm.client.internal.engine.LockOptions;
 import dlm.v1.Dlm.Acquire;
@@ -83,6 +84,17 @@ final class Client implements Dlm {
   @Override
   public LeaderObserver observe(String name, Duration within) {
     return new ClientObserver(loop, Arguments.name(name), Arguments.positive("within", within));
+  }
+
+  @Override
+  public void divide(String name, int n, Partition.Work work) throws InterruptedException {
+    new FleetWorker(this, name, n, request -> request, work).run();
+  }
+
+  @Override
+  public void divide(String name, int n, Duration ttl, Partition.Work work)
+      throws InterruptedException {
+    new FleetWorker(this, name, n, request -> request.ttl(ttl), work).run();
   }
 
   @Override

@@ -19,6 +19,8 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -134,7 +136,7 @@ final class ClientLockRequest implements LockRequest {
 
   @Override
   public Hold acquire() throws InterruptedException {
-    return required(await(waitNanos));
+    return awaitRequired(waitNanos).get();
   }
 
   @Override
@@ -149,12 +151,13 @@ final class ClientLockRequest implements LockRequest {
 
   @Override
   public CompletableFuture<Hold> acquireAsync() {
-    return publish(waitNanos, this::required);
+    AtomicReference<String> refusal = new AtomicReference<>("");
+    return publish(waitNanos, refusal::set, hold -> required(hold, waitNanos, refusal).get());
   }
 
   @Override
   public CompletableFuture<Optional<Hold>> tryAcquireAsync() {
-    return publish(0, Function.identity());
+    return publish(0, unused -> {}, Function.identity());
   }
 
   @Override
@@ -183,23 +186,34 @@ final class ClientLockRequest implements LockRequest {
         message().setLock(names.get(0)).clearAlso().addAllAlso(names.subList(1, names.size())));
   }
 
-  private OpenCalls.Call<Optional<Grant>> newCall(long wait) {
-    return loop.newCall((engine, result) -> engine.acquire(options, wait, result));
+  private OpenCalls.Call<Optional<Grant>> newCall(long wait, Consumer<String> onBusy) {
+    return loop.newCall((engine, result) -> engine.acquire(options, wait, onBusy, result));
+  }
+
+  /** Like {@link #await(long)}, but throws instead of returning nothing. */
+  Optional<Hold> awaitRequired(long wait) throws InterruptedException {
+    AtomicReference<String> refusal = new AtomicReference<>("");
+    return required(await(wait, refusal::set), wait, refusal);
   }
 
   Optional<Hold> await(long wait) throws InterruptedException {
+    return await(wait, unused -> {});
+  }
+
+  private Optional<Hold> await(long wait, Consumer<String> onBusy) throws InterruptedException {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    return block(wait, this::awaitOrWithdraw);
+    return block(wait, onBusy, this::awaitOrWithdraw);
   }
 
   Optional<Hold> awaitUninterruptibly(long wait) {
-    return block(wait, Futures::awaitUninterruptibly);
+    return block(wait, unused -> {}, Futures::awaitUninterruptibly);
   }
 
-  private <E extends Exception> Optional<Hold> block(long wait, Waiter<E> waiter) throws E {
-    OpenCalls.Call<Optional<Grant>> call = newCall(wait);
+  private <E extends Exception> Optional<Hold> block(
+      long wait, Consumer<String> onBusy, Waiter<E> waiter) throws E {
+    OpenCalls.Call<Optional<Grant>> call = newCall(wait, onBusy);
     Cleanups.Cleanup withdrawal = loop.cleanups.new Cleanup(() -> withdraw(call));
     try {
       loop.post(call);
@@ -226,8 +240,9 @@ final class ClientLockRequest implements LockRequest {
     }
   }
 
-  private <T> CompletableFuture<T> publish(long wait, Function<Optional<Hold>, T> convert) {
-    OpenCalls.Call<Optional<Grant>> call = newCall(wait);
+  private <T> CompletableFuture<T> publish(
+      long wait, Consumer<String> onBusy, Function<Optional<Hold>, T> convert) {
+    OpenCalls.Call<Optional<Grant>> call = newCall(wait, onBusy);
     CompletableFuture<T> published = new WaitFuture<>(() -> loop.abandon(call));
     Futures.deliver(call, loop::dispatch, published, convert.compose(this::holdOf), this::discard);
     loop.post(call); // last, so that an error in this thread leaves no acquire behind
@@ -242,14 +257,16 @@ final class ClientLockRequest implements LockRequest {
     granted.ifPresent(grant -> loop.post(engine -> grant.discard()));
   }
 
-  private Hold required(Optional<Hold> hold) {
+  private Optional<Hold> required(Optional<Hold> hold, long wait, AtomicReference<String> refusal) {
     if (hold.isEmpty()) {
       int more = options.acquire().getAlsoCount();
       String first = "the lock \"" + options.name() + "\"";
       String busy = more == 0 ? " was not free" : " and " + more + " more were not all free";
-      throw new NotAcquiredException(first + busy + " within " + waitNanos / MILLISECOND + " ms");
+      String detail = refusal.get();
+      String why = detail == null || detail.isEmpty() ? "" : ": " + detail;
+      throw new NotAcquiredException(first + busy + " within " + wait / MILLISECOND + " ms" + why);
     }
-    return hold.get(); // a lambda for orElseThrow could run out of memory, and drop the hold
+    return hold; // a lambda for orElseThrow could run out of memory, and drop the hold
   }
 
   @Override

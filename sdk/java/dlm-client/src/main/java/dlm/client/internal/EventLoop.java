@@ -148,6 +148,11 @@ final class EventLoop {
     }
   }
 
+  /** Logs without waiting for the logger. */
+  void warn(String message) {
+    post(unused -> helpers.log(Level.WARNING, message, null));
+  }
+
   /** Withdraws a call, and returns false if it already has its outcome. */
   boolean abandon(CompletableFuture<?> call) {
     boolean cancelled = call.cancel(false);

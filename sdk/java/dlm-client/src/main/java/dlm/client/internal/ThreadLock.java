@@ -99,6 +99,17 @@ final class ThreadLock implements FencedLock {
     return enter(missing -> missing.tryAcquire(Duration.ofNanos(unit.toNanos(time))));
   }
 
+  @Override
+  public void lockWithin(Duration wait) throws InterruptedException {
+    long nanos = Arguments.waitNanos(wait);
+    if (Thread.interrupted()) {
+      throw new InterruptedException();
+    }
+    if (!enter(missing -> missing.awaitRequired(nanos))) {
+      throw selfDeadlock();
+    }
+  }
+
   /** Returns false if the wait ends without a grant, or if the thread would wait for itself. */
   private <E extends Exception> boolean enter(Wait<E> wait) throws E {
     endReportedLosses();

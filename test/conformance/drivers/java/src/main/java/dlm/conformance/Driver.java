@@ -76,6 +76,7 @@ public class Driver {
           "lasting-release",
           "pool-tries",
           "thread-locks",
+          "fleets",
           "libc");
 
   private static final Map<Class<?>, String> ERRORS =
@@ -97,6 +98,7 @@ public class Driver {
   private final Map<Long, Acquire> acquires = new ConcurrentHashMap<>();
   private final Map<Long, Hold> holds = new ConcurrentHashMap<>();
   private final Map<Long, LeaderObserver> observers = new ConcurrentHashMap<>();
+  private final Map<Long, Worker> workers = new ConcurrentHashMap<>();
 
   Driver() {}
 
@@ -178,6 +180,9 @@ public class Driver {
           observers.put(
               command.id(), client(command).observe(command.text("lock"), OBSERVE_WITHIN));
       case "next" -> nextLeader(command, reply);
+      case "divide" -> workers.put(command.id(), Worker.start(client(command), command));
+      case "leave" -> requireNonNull(workers.get(command.number("hold"))).leave();
+      case "divided" -> requireNonNull(workers.get(command.number("hold"))).await();
       case "relock" -> relock(command, reply);
       case "misbehave" -> misbehavior.begin(command.text("text"));
       case "interrupt" -> Misbehavior.interruptJobs(client(command), command);

@@ -8,6 +8,7 @@ import dlm.v1.Dlm.Acquire;
 import dlm.v1.Dlm.Answer;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** One call that acquires. It makes a new {@link Attempt} if it loses its session or its place. */
@@ -17,6 +18,7 @@ final class Acquisition {
 
   final LockOptions options;
   private final Engine engine;
+  private final Consumer<String> refusal;
   private final CompletableFuture<Optional<Grant>> result;
   private final long waitEnd;
   private final Timers.Timer deadline;
@@ -28,7 +30,12 @@ final class Acquisition {
   private long deniedAt = FOREVER;
 
   Acquisition(
-      Engine engine, LockOptions options, long wait, CompletableFuture<Optional<Grant>> result) {
+      Engine engine,
+      LockOptions options,
+      long wait,
+      Consumer<String> refusal,
+      CompletableFuture<Optional<Grant>> result) {
+    this.refusal = refusal;
     this.engine = engine;
     this.options = options;
     this.result = result;
@@ -88,8 +95,8 @@ final class Acquisition {
 
   void onFailure(Answer answer) {
     switch (answer.getReason()) {
-      case REASON_NOT_ACQUIRED, REASON_WAIT_TIMEOUT -> onBusy();
-      case REASON_ALREADY_HELD, REASON_ALREADY_WAITING -> waitForOwnRelease();
+      case REASON_NOT_ACQUIRED, REASON_WAIT_TIMEOUT -> onBusy(answer);
+      case REASON_ALREADY_HELD, REASON_ALREADY_WAITING -> waitForOwnRelease(answer);
       default -> {
         deniedAt = Math.min(deniedAt, engine.now());
         if (engine.awaitsNewToken(answer.getReason(), answer.getLimit(), deniedAt)) {
@@ -102,9 +109,9 @@ final class Acquisition {
     }
   }
 
-  private void waitForOwnRelease() {
+  private void waitForOwnRelease(Answer answer) {
     if (isTry()) {
-      onBusy();
+      onBusy(answer);
       return;
     }
     leave();
@@ -112,8 +119,9 @@ final class Acquisition {
     pause.at(Math.min(waitEnd, engine.now() + engine.backoff(SECOND, pauses++, 10 * SECOND)));
   }
 
-  private void onBusy() {
+  private void onBusy(Answer answer) {
     end();
+    refusal.accept(answer.getDetail());
     result.complete(Optional.empty());
   }
 

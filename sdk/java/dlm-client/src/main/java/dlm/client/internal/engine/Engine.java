@@ -13,6 +13,7 @@ import dlm.v1.Dlm.Read;
 import dlm.v1.Dlm.ReadAnswer;
 import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.ServerFrame;
+import dlm.v1.Dlm.WatchLocks;
 import java.lang.System.Logger.Level;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -22,6 +23,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
@@ -56,7 +58,9 @@ public final class Engine {
 
   // The calls that can be abandoned, by the identity of their results.
   final Map<CompletableFuture<?>, Acquisition> acquisitions = new LinkedHashMap<>();
-  final Map<CompletableFuture<?>, LeaderWatch> watches = new HashMap<>();
+
+  /** Each watch has the action that ends it. */
+  final Map<CompletableFuture<?>, Runnable> watches = new HashMap<>();
 
   /** The holds whose user may still wait for a loss or a release. */
   final Set<Grant> unfinished = new LinkedHashSet<>();
@@ -117,10 +121,14 @@ public final class Engine {
     return timers.next();
   }
 
-  /** Acquires a lock. The result is empty if the wait passes. */
-  public void acquire(LockOptions options, long wait, CompletableFuture<Optional<Grant>> result) {
+  /** Acquires a lock. If the wait passes, onBusy gets the reason, and then the result is empty. */
+  public void acquire(
+      LockOptions options,
+      long wait,
+      Consumer<String> onBusy,
+      CompletableFuture<Optional<Grant>> result) {
     if (admits(result)) {
-      Acquisition call = new Acquisition(this, options, wait, result);
+      Acquisition call = new Acquisition(this, options, wait, onBusy, result);
       acquisitions.put(result, call);
       call.start();
     }
@@ -140,8 +148,30 @@ public final class Engine {
       CompletableFuture<Optional<Leader>> result) {
     if (admits(result)) {
       LeaderWatch watch = new LeaderWatch(this, name, within, isKnown, result);
-      watches.put(result, watch);
+      watches.put(result, watch::end);
       watch.readState();
+    }
+  }
+
+  /** Waits until a lock's holders change after a log index, and returns the index to pass next. */
+  @SuppressWarnings("CollectionUndefinedEquality") // identity is meant
+  public void awaitChange(String name, long after, CompletableFuture<Long> result) {
+    if (admits(result)) {
+      WatchLocks.Builder watch =
+          WatchLocks.newBuilder().setLock(name).setHolders(true).setAfter(after);
+      Reads.Query query =
+          reads.start(
+              Read.newBuilder().setWatchLocks(watch),
+              FOREVER,
+              answer -> {
+                watches.remove(result);
+                result.complete(answer.getResume());
+              },
+              failure -> {
+                watches.remove(result);
+                result.completeExceptionally(failure);
+              });
+      watches.put(result, query::drop);
     }
   }
 
@@ -178,7 +208,7 @@ public final class Engine {
   @SuppressWarnings("CollectionUndefinedEquality") // identity is meant
   public void abandon(CompletableFuture<?> result) {
     Optional.ofNullable(acquisitions.get(result)).ifPresent(Acquisition::end);
-    Optional.ofNullable(watches.get(result)).ifPresent(LeaderWatch::end);
+    Optional.ofNullable(watches.remove(result)).ifPresent(Runnable::run);
   }
 
   /** Ends all waits and signals a loss to all holds, which stay taken until they are released. */
@@ -279,10 +309,12 @@ public final class Engine {
   DlmException failure(Reason reason, long limit, String detail) {
     boolean unverified = reason == Reason.REASON_OVERLOADED && limit == 1;
     boolean aboutCredentials = reason == Reason.REASON_DENIED || unverified;
-    if (!aboutCredentials || !router.usesEarlierName() || !sessions.haveGrants()) {
-      return Reasons.exception(reason, detail);
+    boolean advises = aboutCredentials && router.usesEarlierName() && sessions.haveGrants();
+    DlmException failure = Reasons.exception(reason, advises ? detail + EARLIER_NAME : detail);
+    if (Reasons.isExpiredToken(reason, limit)) {
+      failure.initCause(new ExpiredToken());
     }
-    return Reasons.exception(reason, detail + EARLIER_NAME);
+    return failure;
   }
 
   public boolean isClosed() {

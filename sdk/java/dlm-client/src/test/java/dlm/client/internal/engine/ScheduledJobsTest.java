@@ -140,7 +140,8 @@ class ScheduledJobsTest {
     Acquire acquire =
         Acquire.newBuilder().setLock(name).setHoldLimitNanos(limit).setMinHoldNanos(limit).build();
     CompletableFuture<Optional<Grant>> result = new CompletableFuture<>();
-    world.engine.acquire(new LockOptions(acquire, new Ttl(ttl, true), false, true), 0, result);
+    world.engine.acquire(
+        new LockOptions(acquire, new Ttl(ttl, true), false, true), 0, why -> {}, result);
     return result;
   }
 

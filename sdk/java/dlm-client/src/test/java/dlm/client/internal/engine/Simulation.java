@@ -142,7 +142,7 @@ final class Simulation implements Effects {
 
   CompletableFuture<Optional<Grant>> acquire(Acquire.Builder acquire, long ttl, long wait) {
     CompletableFuture<Optional<Grant>> result = new CompletableFuture<>();
-    engine.acquire(new LockOptions(acquire.build(), ttl, false, false), wait, result);
+    engine.acquire(new LockOptions(acquire.build(), ttl, false, false), wait, why -> {}, result);
     return result;
   }
 

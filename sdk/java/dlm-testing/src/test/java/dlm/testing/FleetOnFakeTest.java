@@ -1,0 +1,112 @@
+package dlm.testing;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dlm.client.Dlm;
+import dlm.client.FleetRules;
+import dlm.client.InvalidArgumentException;
+import dlm.client.Partition;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+class FleetOnFakeTest extends FleetRules {
+  private final FakeCluster fake = new FakeCluster();
+
+  @Override
+  protected Dlm client(String label) {
+    return fake.client(label);
+  }
+
+  @Override
+  protected void revoke(String lock) {
+    fake.revoke(lock);
+  }
+
+  @AfterEach
+  @Override
+  protected void stopWorkers() throws Exception {
+    try (fake) {
+      super.stopWorkers();
+    }
+  }
+
+  @Test
+  void theLossOfOnePartitionRestartsOnlyThat() throws Exception {
+    join("a", 4);
+    awaitBalance(Map.of("a", 4), 4);
+    join("b", 4);
+    awaitBalance(Map.of("a", 2, "b", 2), 6);
+    fake.loseSlot(partitions, 3);
+    awaitBalance(Map.of("a", 2, "b", 2), 7);
+    assertThrows(InvalidArgumentException.class, () -> fake.loseSlot(partitions, 4));
+  }
+
+  @Test
+  void theLossOfOneWorkerStopsOnlyItsWorkAndItJoinsAgain() throws Exception {
+    Map<Long, Partition> ofA = new ConcurrentHashMap<>();
+    Map<Long, Partition> ofB = new ConcurrentHashMap<>();
+    new Worker("a", 4, partition -> run(partition, ofA));
+    until(() -> ofA.size() == 4);
+    new Worker("b", 4, partition -> run(partition, ofB));
+    until(() -> ofA.size() == 2 && ofB.size() == 2);
+    List<Partition> lost = List.copyOf(ofA.values());
+    List<Partition> kept = List.copyOf(ofB.values());
+
+    fake.loseClient("a");
+    assertTrue(lost.stream().allMatch(each -> each.shouldStop() && !each.isHeld()));
+    until(() -> fake.holders(members).equals(List.of("b", "a")));
+    until(() -> ofA.size() == 2 && ofB.size() == 2 && lost.stream().noneMatch(ofA::containsValue));
+    assertTrue(kept.stream().noneMatch(Partition::shouldStop));
+    assertThrows(InvalidArgumentException.class, () -> fake.loseClient("nobody"));
+  }
+
+  private static void run(Partition partition, Map<Long, Partition> running) {
+    running.put(partition.token(), partition);
+    sleepUntilStopped();
+    running.remove(partition.token());
+  }
+
+  @Test
+  void workThatOutlivesItsLeaseDelaysItsSuccessorInTheSameWorker() throws Exception {
+    CountDownLatch finish = new CountDownLatch(1);
+    BlockingQueue<Partition> started = new LinkedBlockingQueue<>();
+    new Worker(
+        "a",
+        1,
+        partition -> {
+          started.add(partition);
+          sleepUntilStopped();
+          finish.await();
+        });
+    Partition old = started.take();
+    fake.loseClient("a");
+    until(() -> fake.holders(partitions).equals(List.of("a")));
+    Thread.sleep(200); // gives a wrong start its chance
+    assertNull(started.peek());
+    finish.countDown();
+    assertTrue(started.take().token() > old.token());
+  }
+
+  @Test
+  void aWorkerOutlastsAnOutage() throws Exception {
+    join("a", 2);
+    awaitBalance(Map.of("a", 2), 2);
+    fake.beginOutage();
+    Worker b = join("b", 2);
+    Thread.sleep(300); // gives a wrong end its chance
+    assertFalse(b.ended.isDone());
+    assertEquals(2, starts());
+    fake.endOutage();
+    awaitBalance(Map.of("a", 1, "b", 1), 3);
+  }
+}
