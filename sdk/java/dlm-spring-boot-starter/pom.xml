@@ -156,6 +156,8 @@
               </compileSourceRoots>
               <testIncludes>
                 <include>dlm/boot/*.java</include>
+                <include>dlm/launched/*.java</include>
+                <include>kotlin/**/*.java</include>
                 <include>dlm/client/Server.java</include>
               </testIncludes>
             </configuration>

@@ -6,6 +6,8 @@ import dlm.spring.DlmLockRegistry;
 import java.time.Duration;
 import net.javacrumbs.shedlock.core.LockProvider;
 import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
@@ -14,6 +16,8 @@ import org.springframework.boot.context.properties.EnableConfigurationProperties
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
+import org.springframework.context.annotation.Role;
+import org.springframework.core.env.Environment;
 import org.springframework.integration.support.locks.LockRegistry;
 
 /** Creates the client, the ShedLock provider and the lock registry, unless the application does. */
@@ -22,6 +26,15 @@ import org.springframework.integration.support.locks.LockRegistry;
 // The real client yields to the fake one, which must therefore come first.
 @Import({FakeClientConfiguration.class, ClientConfiguration.class, EmptyAsUnset.class})
 public class DlmAutoConfiguration {
+  /** Unconditional, so that {@link WithLock} without a registry fails the start. */
+  @Bean
+  @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+  static WithLockProcessor dlmWithLockProcessor(
+      ConfigurableListableBeanFactory beans, Environment environment) {
+    return new WithLockProcessor(
+        beans, environment.getProperty("spring.aop.proxy-target-class", Boolean.class, true));
+  }
+
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnClass({LockProvider.class, DlmLockProvider.class})
   @ConditionalOnProperty(name = "dlm.jobs.enabled", matchIfMissing = true)

@@ -10,7 +10,10 @@ import org.springframework.boot.convert.DurationUnit;
 
 /**
  * The properties under {@code dlm}. An unknown one fails the start, because a misspelled address
- * could select another cluster. An empty value counts as unset.
+ * could select another cluster. An empty value counts as unset. A duration without a unit is in
+ * seconds. A property wins over its variable, and Boot's spelling, such as {@code
+ * DLM_CLIENT_SERVERS}, overrides the property. A group does not apply to the application's own
+ * bean.
  *
  * <p>Every property is in a group, so that Boot binds none of dlm's own variables. It would take
  * the fencing token {@code DLM_TOKEN} for {@code dlm.token}, and an inherited {@code

@@ -3,7 +3,10 @@ package dlm.spring;
 import dlm.client.Dlm;
 import dlm.client.FencedLock;
 import dlm.client.LockRequest;
+import dlm.client.NotAcquiredException;
 import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import org.springframework.integration.support.locks.LockRegistry;
@@ -17,18 +20,39 @@ import org.springframework.integration.util.CheckedRunnable;
  * <p>A loss is reported as {@link FencedLock} describes, and as early as with {@link
  * LockRequest#stopEarly}, because a leader initiator notices it only at its next heartbeat.
  *
+ * <p>A copy that is cut off from the cluster gets an exception from {@code tryLock} 5 seconds after
+ * its wait. The key {@code a/b} takes the lock {@code NAMESPACE/a%2Fb}. Also escaped are {@code %},
+ * control characters, unpaired surrogates and the key {@code ..}. A key that is too long becomes
+ * {@code %sha256-} and a hash. A namespace has up to 128 bytes.
+ *
+ * <h2>Transactions</h2>
+ *
  * <p>A transaction of Spring in which a lock is locked, or unlocked for the last time, keeps that
- * lock until it has completed. After a loss, its commit throws {@link dlm.client.LockLostException}
- * and rolls back. A loss that shows only after the commit is logged.
+ * lock until it has completed. That needs a transaction that is bound to the thread, so not a
+ * reactive one. To the application, {@code unlock} ends its entry as usual.
+ *
+ * <ul>
+ *   <li>The lock is released after the commit or rollback, also of a read-only transaction, and
+ *       after all {@code afterCommit} callbacks. Locking it again before that is a reentry.
+ *   <li>{@code REQUIRES_NEW} releases the locks that only it has used. It reenters those of the
+ *       suspended transaction, which keeps them.
+ *   <li>With {@code SUPPORTS} or {@code NOT_SUPPORTED} and no transaction, {@code unlock} takes
+ *       effect at once, unless a suspended transaction keeps the lock.
+ *   <li>After a loss, the commit throws {@link dlm.client.LockLostException} and rolls back, even
+ *       if the application has caught an earlier one, or has locked again. A loss that shows only
+ *       after the {@code beforeCommit} callbacks is logged.
+ *   <li>A transaction does not know a lock that is both locked and unlocked outside it. Call {@code
+ *       hold().check()} as its last step.
+ * </ul>
  */
 public final class DlmLockRegistry implements LockRegistry {
   private final LockNames names;
-  private final Function<String, LockRequest> requests;
+  private final Function<List<String>, LockRequest> requests;
 
   /** Creates a registry of locks named {@code NAMESPACE/KEY}, with the cluster's default TTL. */
   public DlmLockRegistry(Dlm dlm, String namespace) {
     names = new LockNames(namespace);
-    requests = dlm::lock;
+    requests = all -> lock(dlm, all);
   }
 
   /** Creates a registry whose locks outlive this process by the given TTL. */
@@ -37,7 +61,15 @@ public final class DlmLockRegistry implements LockRegistry {
       throw new IllegalArgumentException("the TTL must be positive, got " + ttl);
     }
     names = new LockNames(namespace);
-    requests = name -> dlm.lock(name).ttl(ttl);
+    requests = all -> lock(dlm, all).ttl(ttl);
+  }
+
+  private static LockRequest lock(Dlm dlm, List<String> names) {
+    return names.size() == 1 ? dlm.lock(names.get(0)) : dlm.lockAll(names);
+  }
+
+  LockRequest request(Collection<String> keys) {
+    return requests.apply(keys.stream().map(names::of).toList()).stopEarly();
   }
 
   /**
@@ -51,7 +83,7 @@ public final class DlmLockRegistry implements LockRegistry {
       String found = key == null ? "null" : key.getClass().toString();
       throw new IllegalArgumentException("the key must be a String, got " + found);
     }
-    LockRequest request = requests.apply(names.of(text)).stopEarly();
+    LockRequest request = request(List.of(text));
     return new RegistryLock(request.asLock(), () -> request.shared().asLock());
   }
 
@@ -74,13 +106,32 @@ public final class DlmLockRegistry implements LockRegistry {
   public <E extends Throwable> void executeLocked(
       Object key, Duration wait, CheckedRunnable<E> work)
       throws E, InterruptedException, TimeoutException {
-    LockRegistry.super.executeLocked(key, wait, work);
+    executeLocked(
+        key,
+        wait,
+        () -> {
+          work.run();
+          return true;
+        });
   }
 
+  /** Its {@link TimeoutException} says who holds the lock. */
   @Override
   public <T, E extends Throwable> T executeLocked(
       Object key, Duration wait, CheckedCallable<T, E> work)
       throws E, InterruptedException, TimeoutException {
-    return LockRegistry.super.executeLocked(key, wait, work);
+    FencedLock lock = obtain(key);
+    try {
+      lock.lockWithin(wait);
+    } catch (NotAcquiredException busy) {
+      TimeoutException timeout = new TimeoutException(busy.getMessage());
+      timeout.initCause(busy);
+      throw timeout;
+    }
+    try {
+      return work.call();
+    } finally {
+      lock.unlock();
+    }
   }
 }

@@ -2,6 +2,7 @@ package dlm.spring;
 
 import dlm.client.FencedLock;
 import dlm.client.Hold;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.function.Supplier;
@@ -51,6 +52,12 @@ final class RegistryLock implements FencedLock {
   @Override
   public void lockInterruptibly() throws InterruptedException {
     delegate.lockInterruptibly();
+    joinTransaction();
+  }
+
+  @Override
+  public void lockWithin(Duration wait) throws InterruptedException {
+    delegate.lockWithin(wait);
     joinTransaction();
   }
 

@@ -4,6 +4,7 @@ import dlm.client.FencedLock;
 import dlm.client.Hold;
 import dlm.client.LockLostException;
 import java.lang.System.Logger.Level;
+import org.jspecify.annotations.Nullable;
 import org.springframework.util.ClassUtils;
 
 /**
@@ -23,6 +24,7 @@ final class TransactionEntry {
   private final Thread owner = Thread.currentThread();
   private final FencedLock readLock;
   private final Hold hold;
+  private boolean released;
 
   private TransactionEntry(FencedLock readLock) {
     this.readLock = readLock;
@@ -37,18 +39,22 @@ final class TransactionEntry {
     return HAS_SPRING_TX && Transactions.isActive();
   }
 
-  /** Ties the thread's hold of the write lock to the current transaction. */
-  static void add(Hold written, FencedLock readLock) {
+  /**
+   * Ties the thread's hold of the write lock to the current transaction. Returns null if the hold
+   * is lost, so that the transaction cannot commit.
+   */
+  static @Nullable TransactionEntry add(Hold written, FencedLock readLock) {
     if (written.isHeld()) {
       try {
         TransactionEntry entry = new TransactionEntry(readLock);
         Transactions.register(() -> throwIfLost(entry.hold), entry::end);
-        return;
+        return entry;
       } catch (LockLostException justLost) {
         // The commit reports it.
       }
     }
     Transactions.register(() -> throwIfLost(written), () -> {});
+    return null;
   }
 
   private static void throwIfLost(Hold hold) {
@@ -59,13 +65,23 @@ final class TransactionEntry {
             });
   }
 
+  /** Ends the entry, once. It throws if the hold was lost. */
+  void release() {
+    if (released) {
+      return;
+    }
+    released = true;
+    if (!Thread.currentThread().equals(owner)) { // as after a timeout under JTA
+      hold.close();
+    } else if (isOpen()) {
+      PromptUnlock.unlock(readLock);
+    }
+    throwIfLost(hold); // an unlock that is not the last one does not look
+  }
+
   private void end() {
     try {
-      if (!Thread.currentThread().equals(owner)) { // as after a timeout under JTA
-        hold.close();
-      } else if (isOpen()) {
-        PromptUnlock.unlock(readLock);
-      }
+      release();
     } catch (LockLostException e) {
       // Spring passes no exception of this phase to the application.
       LOG.log(Level.WARNING, "a transaction has completed without its lock: " + e.getMessage());

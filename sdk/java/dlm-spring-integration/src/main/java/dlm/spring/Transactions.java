@@ -13,6 +13,28 @@ final class Transactions {
         && TransactionSynchronizationManager.isSynchronizationActive();
   }
 
+  /**
+   * Runs an action after the current transaction's commit, whose caller gets what it throws. An
+   * exception skips all later callbacks of that phase, so the action is registered at the last
+   * moment.
+   */
+  static void afterOtherCommitCallbacks(Runnable action) {
+    TransactionSynchronization last =
+        new TransactionSynchronization() {
+          @Override
+          public void afterCommit() {
+            action.run();
+          }
+        };
+    TransactionSynchronizationManager.registerSynchronization(
+        new TransactionSynchronization() {
+          @Override
+          public void beforeCompletion() {
+            TransactionSynchronizationManager.registerSynchronization(last);
+          }
+        });
+  }
+
   /** Runs two actions for the current transaction. If the first one throws, that rolls back. */
   static void register(Runnable beforeCommit, Runnable afterCompletion) {
     TransactionSynchronizationManager.registerSynchronization(
