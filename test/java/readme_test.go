@@ -61,7 +61,7 @@ func blocks(t *testing.T, language string) (all []string) {
 
 // buildProject returns the class path of the programs Reports and Snippets.
 func buildProject(t *testing.T) string {
-	dir, code := t.TempDir(), slices.DeleteFunc(blocks(t, "java"), usesFake)
+	dir, code := t.TempDir(), slices.DeleteFunc(blocks(t, "java"), func(block string) bool { return usesFake(block) || divides(block) })
 	check(t, os.MkdirAll(filepath.Join(dir, "src/main/java"), 0o755))
 	for name, content := range map[string]string{
 		"pom.xml":                     fmt.Sprintf(read(t, "testdata/pom.xml.template"), blocks(t, "xml")[0]),

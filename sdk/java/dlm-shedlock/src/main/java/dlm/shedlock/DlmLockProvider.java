@@ -19,6 +19,18 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * <p>ShedLock cannot stop a job. So one that is killed or loses its session keeps others out for
  * its original {@code lockAtMostFor}, even if it finishes sooner. Time added by {@link
  * SimpleLock#extend} is protected only while the client's session lives.
+ *
+ * <p>{@code lockAtMostFor} may be up to 365 days, and {@code lockAtLeastFor} may equal it. The
+ * servers do not count their own downtime, so it lengthens both. A {@code lockAtLeastFor} just
+ * below the job's period can then skip a run.
+ *
+ * <p>An extension counts both times anew. In the last tenth of {@code lockAtMostFor} it fails, and
+ * the lock then stays taken for the original time even if the job ends. Create a {@code
+ * KeepAliveLockProvider} in your own bean, from the starter's client. Do not make its executor a
+ * bean, because Spring might shut that down before the job ends.
+ *
+ * <p>A decorator of {@link LockRequest} must forward {@link LockRequest#preferTtl}, or the provider
+ * cannot see a higher default TTL of the cluster.
  */
 public final class DlmLockProvider implements ExtensibleLockProvider {
   /** Chooses the TTL for a job with this hold limit, and tries its lock. */
