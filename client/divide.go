@@ -34,6 +34,9 @@ import (
 // [ErrUnauthenticated], [ErrInvalid], [ErrUnsupported], [ErrCluster] or [ErrClosed]. To change n, stop
 // all callers first.
 //
+// While its token has expired, a caller keeps its partitions but gets no further ones. Those that are due
+// to it stay idle until it has a new token.
+//
 // The locks are name+"/members" and name+"/partitions". To leave gracefully, cancel ctx and wait for
 // Divide before you call [Client.Close], which gives f only a second.
 func (c *Client) Divide(
