@@ -56,7 +56,7 @@ func TestPools(t *testing.T) {
 			dlm lock gpus --pool --weight 4 -q -- true & queued
 			dlm pools enable gpus 0 1 2; dlm locks gpus
 			dlm pools disable gpus 3 --why "still broken"
-			exits 2 wait $!`, []string{"with a new --why", "shared 4, the pool has 3 free", "rejected 1 waiter"}},
+			exits 2 wait $!`, []string{"one more reason", "shared 4, the pool has 3 free", "rejected 1 waiter"}},
 		"a lock-delay is listed": {`
 			hold a --pool --lock-delay 10m
 			dlm revoke gpus --all --now

@@ -32,7 +32,7 @@ drain. You can omit --why and --all only for listed slots that have one reason e
 A waiter can get the slots at once. One that needs more keeps its place in the queue. If that leaves
 the pool blocked, dlm prints a warning, and still exits with 0.`,
 		Example: `  dlm pools enable gpus 2 3
-  dlm pools enable phones --why "new hub"`,
+  dlm pools enable gpus --why "new driver"`,
 		ValidArgsFunction: complete.PoolAndSlot(g, client.PoolInfo.SlotDisabled),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := ch.selectSlots(cmd, args, 0); err != nil {
