@@ -138,6 +138,9 @@ var bugs = []bug{
 		{"_hold.py", "if self._writer and self.lost:", "if self._writer:"},
 		{"aio.py", "if _has_unstarted_write(holder):", "if False:"},
 	}},
+	{"python", "partition-moves-under-its-work", changingFleet, safeLeases, []edit{
+		{"_worker.py", "        run.stopping = True\n", "        run.stopping = True\n        self.release(run.hold)\n"},
+	}},
 	{"asyncio", "appends-in-reverse", concurrentAppends, ordered, []edit{
 		{"_writer.py", "self._queue.append(write)", "self._queue.insert(1, write)"},
 		{"_writer.py", "len(writes) >= self._most", "writes"},
@@ -216,6 +219,9 @@ var bugs = []bug{
 	{"typescript", "reads-any-file", largeFile, oneFile, []edit{
 		{"download.ts", "this.#id ??= file;", "this.#id = undefined;"},
 		{"download.ts", "if (file !== this.#id)", "if (false)"},
+	}},
+	{"typescript", "partition-moves-under-its-work", changingFleet, safeLeases, []edit{
+		{"worker.ts", "hold.lose(`partition", "Promise.resolve().then(() => this.release(hold)); hold.lose(`partition"},
 	}},
 	{"typescript", "appends-one-by-one", appendsShare, result, []edit{
 		{"writer.ts", "writes.length < this.#mostWrites", "false"},

@@ -69,5 +69,4 @@ class Lab(unittest.TestCase):
         output = subprocess.run(command, cwd=lab, env=env, stdout=subprocess.PIPE, text=True).stdout
         self.assertIn("2 errors", output)
         slots = server.dlm("pools", "phones")
-        self.assertRegex(slots, r"pixel .* yes +disabled")
-        self.assertRegex(slots, r"iphone .* yes +free")
+        self.assertCountEqual(re.findall(r"(?:pixel|iphone) .* yes +(\w+)", slots), ["disabled", "free"])

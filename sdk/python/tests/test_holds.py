@@ -72,9 +72,11 @@ class Rule(WithFake):
     def test_slot_stays_taken_once_its_name_is_known(self) -> None:
         self.fake.apply_inventory("phones", {"pixel": {}, "iphone": {}})
         phones = self.client.pool("phones")
-        for name in "pixel", "iphone":
+        names = set()
+        for _ in range(2):
             phones.acquire()
-            self.assertEqual(phones.named_slots[0].name, name)
+            names.add(phones.named_slots[0].name)
+        self.assertEqual(names, {"pixel", "iphone"})
         for holders_left in 2, 0:  # the other thread cannot say which phone it is done with
             self.other.submit(phones.release).result()
             self.assertEqual(len(self.fake.holders("phones")), holders_left)

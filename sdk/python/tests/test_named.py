@@ -1,6 +1,7 @@
 """Named slots. Drawn programs must have the same results on the fake and on a server."""
 
 import asyncio
+import itertools
 import unittest
 from typing import Any
 from unittest import mock
@@ -66,9 +67,10 @@ class NamedSlots(unittest.TestCase):
     def test_fake_agrees_with_the_server(self) -> None:
         seen = ""
         for seed in range(test_pools.SEEDS):
-            fake, real = (
-                asyncio.run(Program(world, seed).play()) for world in (dlm.testing.Fake(), Operator())
-            )
+            worlds = dlm.testing.Fake(), Operator()
+            with worlds[1].client() as client, client.lock("probe") as probe:
+                worlds[0]._table.tokens = itertools.count(probe.token + 1)  # they choose the slots
+            fake, real = (asyncio.run(Program(world, seed).play()) for world in worlds)
             for step, want in enumerate(real):
                 self.assertEqual(fake[step], want, f"seed {seed}, step {step}")
             seen += repr(real)
@@ -125,20 +127,29 @@ class NamedSlots(unittest.TestCase):
                 marked.acquire()
                 marked.mark_clean()
             with world.client() as client, client.pool("closed", wait=60) as hold:
-                self.assertEqual(hold.named_slots, (dlm.Slot(1, "iphone", {"os": "ios"}, dirty=False),))
+                self.assertEqual((hold.slots, hold.named_slots[0].dirty), (marked.slots, False))
             self.assertRaises(dlm.LockLost, marked.release)
             self.assertRaises(dlm.LockLost, unmarked.release)
 
     def test_lost_hold_leaves_its_slot_dirty(self) -> None:
         fake = dlm.testing.Fake()
         fake.apply_inventory("phones", PHONES)
-        phones = fake.client().pool("phones")
+        phones = fake.client().pool("phones", select="os=ios")
         with self.assertRaises(dlm.LockLost), phones:
             phones.mark_clean()
             fake.lose("phones")
             self.assertRaises(dlm.LockLost, phones.mark_disabled)
         with phones:
             self.assertTrue(phones.named_slots[0].dirty)
+
+    def test_fake_spreads_only_named_slots(self) -> None:
+        fake = dlm.testing.Fake()
+        fake.apply_inventory("named", {name: {} for name in "abcde"})
+        fake.set_pool("plain", 5)
+        for name, want in ("named", [(3, 4), (1, 2), (0, 4), (2, 3), (0, 1)]), ("plain", [(0, 1)] * 5):
+            for slots in want:
+                with fake.client().pool(name, weight=2) as hold:
+                    self.assertEqual(hold.slots, slots)
 
     def test_bad_input(self) -> None:
         fake = dlm.testing.Fake()

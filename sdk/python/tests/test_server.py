@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import textwrap
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -42,6 +43,8 @@ class Blocking(unittest.TestCase):
 
     def test_readme_executor_serves_more_callers_than_threads(self) -> None:
         examples = re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
+        documented = textwrap.dedent(re.search(r":\n\n(.*)\n\n", dlm.Lock.take.__doc__, re.DOTALL)[1])
+        examples.append(f"import asyncio, concurrent.futures\n{documented}\nasyncio.run(export())")
         export = next(example for example in examples if "run_in_executor" in example)
         crowd = "async def crowd(): await asyncio.gather(*(export() for _ in range(70)))"
         program = (
@@ -58,6 +61,13 @@ class Blocking(unittest.TestCase):
             self.assertEqual(leader.stdout.readline(), b"leading\n")
             leader.terminate()
         self.assertEqual((leader.returncode, server.lock("scheduler")["holders"]), (0, []))
+
+    def test_busy_error_names_the_holder(self) -> None:
+        with dlm.Client(server.address, label="owner") as owner, dlm.Client(server.address) as rival:
+            for wait in 0, 0.2:
+                refusal = self.assertRaisesRegex(dlm.NotAcquired, 'cannot acquire .busy.: .*held by "owner"')
+                with owner.lock("busy"), refusal, rival.lock("busy", wait=wait):
+                    pass
 
     def test_exit_releases_what_a_closed_client_has(self):
         program = f"import dlm\nwith dlm.Client({server.address!r}) as c: c.lock('exit', ttl=600).acquire()"

@@ -4,12 +4,14 @@ import { keepRunning, now, Patience, sleep } from "./clock.js";
 import { GRACE, type Hold, type Owner } from "./hold.js";
 import type { Leader } from "./observer.js";
 import type { Queries } from "./queries.js";
+import type { Watch, Watcher } from "./watch.js";
 
 const releases = new Patience(GRACE);
 
 export abstract class Backend implements Owner {
   abstract readonly queries: Queries;
   closed = false;
+  readonly onClose = new Set<() => void>();
   /** Started, and neither ended nor forgotten, in order. */
   protected readonly holds = new Set<Hold>();
   protected readonly releasing = new Set<Hold>();
@@ -19,6 +21,12 @@ export abstract class Backend implements Owner {
   /** Calls the hold's `awaitGrant`, and later its `grant` or `fail`. */
   protected abstract acquire(hold: Hold): void;
   abstract observe(name: string, within: number, signal: AbortSignal): AsyncGenerator<Leader | null, void, undefined>;
+  /** Returns a watch that has not started yet. */
+  abstract watch(name: string, watcher: Watcher): Watch;
+  /** Sets a worker's timer, and returns a function that cancels it. */
+  abstract after(delay: number, action: () => void): () => void;
+  /** Keeps the process running for a worker, until the returned function is called. */
+  abstract keepRunning(): () => void;
 
   /** Gives up whatever no hold needs, and reports whether that is done. */
   protected disconnect(): boolean {
@@ -69,6 +77,7 @@ export abstract class Backend implements Owner {
     this.closed = true;
     for (const hold of [...this.holds].reverse()) hold.lose("the client was closed", "client_closed"); // so that no waiter moves up
     for (const hold of [...this.holds]) hold.notify();
+    for (const action of this.onClose) action();
     for (const hold of [...this.holds]) if (hold.endsWithClient()) void hold.end();
     return this.windDown([...this.holds].filter((hold) => hold.scoped), GRACE);
   }

@@ -1,14 +1,16 @@
+import { inspect } from "node:util";
 import type { Backend } from "./backend.js";
 import { link } from "./clock.js";
 import { Engine } from "./engine.js";
 import { closedError, InvalidArgumentError, NotAcquiredError } from "./errors.js";
 import { Hold } from "./hold.js";
-import { groupOf, type Held, type HeldLock, type LockGroup, lockOf, type PoolLock } from "./lock.js";
+import { groupOf, type Held, type HeldLock, type LockGroup, lockOf, type PartitionLock, type PoolLock } from "./lock.js";
 import type { Leader } from "./observer.js";
-import type { ClientOptions, LeadOptions, LockOptions, ObserveOptions, QueryOptions, ReadOptions, TryOptions } from "./options.js";
+import type { ClientOptions, DivideOptions, LeadOptions, LockOptions, ObserveOptions, QueryOptions, ReadOptions, TryOptions } from "./options.js";
 import { check, checkName, namesOf, requestOf } from "./request.js";
 import { settingsOf } from "./settings.js";
 import type { LockState, StoredFile } from "./state.js";
+import { MOST_PARTITIONS, Worker } from "./worker.js";
 
 type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
 // The overloads for these options have PoolLock as a type parameter, which the compiler ignores when it
@@ -37,7 +39,17 @@ function checkOptions(options: object, known: string[]): void {
   }
 }
 
-/** A client for a dlm cluster. One is enough for a process. */
+/**
+ * A client for a dlm cluster. One is enough for a process. `import` and `require` share one copy of the library.
+ *
+ * A blocked event loop stops renewals and abort events. A late renewal emits a DlmWarning, and a waiter that is
+ * blocked for more than 10 s queues again at the back. A suspend counts against the lease, and so does a forward
+ * step of the wall clock.
+ *
+ * A held lock, a wait, a pending write, an observer or a worker keeps the process running; an idle client does not.
+ * After `process.exit`, locks expire with their TTL. A session without locks is closed after at most 10 s. A client
+ * that locks repeatedly keeps its idle connections for 25 s or more.
+ */
 export class Client {
   readonly #backend: Backend;
   readonly #queries = new Set<AbortController>(); // in progress, with the observers
@@ -54,6 +66,7 @@ export class Client {
   /**
    * Runs a callback under a lock, as `navigator.locks.request` does, and returns its result. Rejects
    * with the callback's error if it has one, and otherwise with LockLostError if the lock was lost.
+   * The callback does not start if the lock is already known to be lost.
    */
   request<T>(name: string, callback: Callback<HeldLock, T>): Promise<T>;
   request<T, L extends PoolLock = PoolLock>(name: string, options: LockOptions & OfPool, callback: Callback<L, T>): Promise<T>;
@@ -74,14 +87,17 @@ export class Client {
   /** Acquires a lock whose release does not wait, so that a plain `using` can release it too. */
   acquire(name: string, options: LockOptions & { releaseInBackground: true }): Promise<HeldLock & Disposable>;
   acquire(name: string, options: TryOptions & { releaseInBackground: true }): Promise<(HeldLock & Disposable) | null>;
-  /** Acquires a lock that the caller must release, directly or with `await using`. */
+  /** Acquires a lock that the caller must release, also after a loss. With only `pool`, add `as PoolLock`. */
   acquire(name: string, options?: LockOptions): Promise<HeldLock>;
   acquire(name: string, options: TryOptions): Promise<HeldLock | null>;
   acquire(name: string, options: LockOptions | TryOptions = {}): Promise<HeldLock | null> {
     return this.#acquire([name], options, false, false).then((hold) => hold && lockOf(hold));
   }
 
-  /** Like `request`, for up to 256 locks. They are granted together or not at all, so two such calls cannot deadlock. */
+  /**
+   * Like `request`, for up to 256 locks. They are granted together or not at all, so two such calls cannot deadlock.
+   * Of named slots, a group gets only the numbers, and leaves them dirty.
+   */
   requestAll<T>(names: Iterable<string>, callback: Callback<LockGroup, T>): Promise<T>;
   requestAll<T>(names: Iterable<string>, options: LockOptions, callback: Callback<LockGroup, T>): Promise<T>;
   requestAll<T>(names: Iterable<string>, options: TryOptions, callback: Callback<LockGroup | null, T>): Promise<T>;
@@ -107,9 +123,33 @@ export class Client {
   /**
    * Waits to win an election, and runs a callback as the leader. Returning from it resigns. The lock's
    * signal aborts a quarter of the TTL (at most 10 s) early, to leave the leader time to stop.
+   * Candidates lead in the order in which they asked.
    */
   lead<T>(name: string, options: LeadOptions, callback: Callback<HeldLock, T>): Promise<T> {
     return this.#run([name], options, callback, lockOf, true);
+  }
+
+  /**
+   * Joins a fleet, and calls `work` for each partition of its share. All callers with this name, in any
+   * language, divide the partitions 0 to `partitions` - 1 evenly.
+   *
+   * The work must end once `lock.signal` aborts: for a handover, a revocation, or as early before the end of
+   * the lease as with `lead`. The partition moves only after that, or when the lease has expired, and gets a
+   * higher `lock.token`. Work that ends or throws by itself starts again after 1 s, under the same hold. The
+   * call outlasts losses and outages, and emits them and the work's errors as a DlmWarning.
+   *
+   * The call settles only after all its work has. It resolves once `signal` has aborted. It rejects with
+   * LockLostError after `close`, and with any error that repeating cannot cure: AccessDeniedError unless the
+   * token has only expired, TlsError, ClusterMismatchError, ServerTooOldError, or InvalidArgumentError, as for
+   * another number of partitions.
+   */
+  async divide(name: string, options: DivideOptions, work: (partition: number, lock: PartitionLock) => unknown): Promise<void> {
+    this.#check([name], options, ["partitions", "ttlMs", "signal"]);
+    const { partitions, ttlMs, signal } = options;
+    const valid = Number.isInteger(partitions) && partitions >= 1 && partitions <= MOST_PARTITIONS;
+    check(valid, `partitions must be an integer from 1 to ${MOST_PARTITIONS}, not ${inspect(partitions)}`);
+    check(typeof work === "function", "the work is missing");
+    await new Worker(this.#backend, name, partitions, ttlMs, work).run(signal);
   }
 
   /** Yields the leader of an election, or null if there is none, and then each change. A slow reader may skip states. */
@@ -152,6 +192,9 @@ export class Client {
   /**
    * Ends all waits, and aborts the signal of each lock. A lock stays taken until its callback has ended
    * or it is released. Waits up to 5 s for the callbacks.
+   *
+   * A lock from `acquire` is no longer renewed. It is released by `release` or when the process has nothing left
+   * to do, or else expires. If its slots have been marked, `close` releases it.
    */
   close(): Promise<void> {
     for (const query of this.#queries) query.abort(closedError());

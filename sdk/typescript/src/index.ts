@@ -1,8 +1,8 @@
 /** Client for dlm, a distributed lock manager. */
 
 export { Client } from "./client.js";
-export type { ClientOptions, LeadOptions, LockOptions, ObserveOptions, QueryOptions, ReadOptions, TryOptions } from "./options.js";
-export type { HeldLock, Lock, LockGroup, LockPart, PoolLock } from "./lock.js";
+export type { ClientOptions, DivideOptions, LeadOptions, LockOptions, ObserveOptions, QueryOptions, ReadOptions, TryOptions } from "./options.js";
+export type { HeldLock, Lock, LockGroup, LockPart, PartitionLock, PoolLock } from "./lock.js";
 export type { Leader } from "./observer.js";
 export type { Slot } from "./slots.js";
 export type { Holder, LockState, StoredFile, Waiter } from "./state.js";

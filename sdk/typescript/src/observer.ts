@@ -6,16 +6,10 @@
  * that hangs.
  */
 
-import { Attempt } from "./attempt.js";
-import { StringDecoder } from "node:string_decoder";
-import { Alarm, jitter, keepRunning, now, sleep } from "./clock.js";
+import { Alarm, jitter, keepRunning, now } from "./clock.js";
 import { type Cluster, parse, pathOf } from "./cluster.js";
 import { holderOf, type Party } from "./queries.js";
-import { Turns } from "./turns.js";
-
-const SILENCE = 20_000; // a healthy watch carries a line every 15 s
-const MOST_WATCHES = 8; // each has a connection; further observers read every second instead
-const MOST_READS = 4;
+import { ClusterWatch, SILENCE, type Watches } from "./watch.js";
 
 /** The winner of an election: its fencing token, and the value that it published. */
 export interface Leader {
@@ -39,20 +33,10 @@ export function same(a: Leader | null, b: Leader | null): boolean {
   return a?.token === b?.token && a?.value === b?.value;
 }
 
-/**
- * Limits the connections of one client's observers.
- * @internal
- */
-export class Watches {
-  open = 0;
-  readonly reads = new Turns(MOST_READS);
-}
-
 /** @internal */
 export class Observer {
   readonly #changed = new Alarm();
   #leader: Leader | null = null;
-  #watching = false;
 
   constructor(
     private readonly cluster: Cluster,
@@ -63,13 +47,14 @@ export class Observer {
   ) {}
 
   async *states(): AsyncGenerator<Leader | null, void, undefined> {
+    const watcher = { onEvent: (text: string) => this.#onEvent(text), onBreak: this.#changed.ring, signal: this.signal };
+    const watch = new ClusterWatch(this.cluster, this.watches, this.name, watcher);
     await this.#read(now());
     for (;;) {
       const reported = this.#leader;
       yield reported;
       for (let confirmed = now(); same(this.#leader, reported); ) {
-        if (!this.#watching && this.watches.open < MOST_WATCHES) void this.#watch();
-        const pause = Math.min(this.within / 3, this.#watching ? SILENCE : 1000) * jitter(0.8, 1);
+        const pause = Math.min(this.within / 3, watch.start() ? SILENCE : 1000) * jitter(0.8, 1);
         await this.#changed.sleepUntil(now() + pause, this.signal).finally(keepRunning());
         confirmed = await this.#read(confirmed);
       }
@@ -84,38 +69,8 @@ export class Observer {
     return reply.sent;
   }
 
-  async #watch(): Promise<void> {
-    this.#watching = true;
-    this.watches.open++;
-    while (!this.signal.aborted) {
-      await this.#follow().catch(() => {}); // only the signal ends it with an error
-      await sleep(jitter(200, 1000), this.signal).catch(() => {});
-      this.#changed.ring(); // the read finds a server that works
-    }
-    this.watches.open--;
-  }
-
-  /** Reads one watch until it ends or falls silent, or the client turns to another server. */
-  async #follow(): Promise<void> {
-    const [server, ended, decoder] = [this.cluster.preferred, new Alarm(), new StringDecoder()];
-    const exchange = new Attempt(ended.ring);
-    let [heard, rest] = [now(), ""];
-    exchange.onPiece = (piece) => {
-      const lines = (rest + decoder.write(piece)).split("\n");
-      [heard, rest] = [now(), lines.pop()!];
-      for (const line of lines.filter((line) => line.startsWith("data:"))) {
-        const { locks, anew } = parse(line.slice(5)) as { locks: LockInfo[]; anew?: boolean };
-        if ((anew || locks.length > 0) && !same(leaderOf(locks.at(-1)), this.#leader)) this.#changed.ring();
-      }
-    };
-    const path = `/v1/watch?lock=${encodeURIComponent(this.name)}`;
-    exchange.start(this.cluster.tokens.forReads, () => server.send(path, undefined, exchange, server.shared));
-    try {
-      while (!exchange.ended && server === this.cluster.preferred && now() - heard < SILENCE) {
-        await ended.sleepUntil(now() + 500, this.signal);
-      }
-    } finally {
-      exchange.abort();
-    }
+  #onEvent(text: string): void {
+    const { locks, anew } = parse(text) as { locks: LockInfo[]; anew?: boolean };
+    if ((anew || locks.length > 0) && !same(leaderOf(locks.at(-1)), this.#leader)) this.#changed.ring();
   }
 }

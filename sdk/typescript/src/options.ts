@@ -14,7 +14,7 @@ export interface ClientOptions {
   tokenFile?: string;
   /** Identifies this client to operators. Default: program, host and process ID. */
   label?: string;
-  /** How long a request is retried before it fails with UnavailableError. Default: 30,000. */
+  /** How long a request is retried before it fails with UnavailableError, or Infinity. Default: 30,000. */
   retryForMs?: number;
 }
 
@@ -43,12 +43,13 @@ export interface LockOptions extends LeadOptions {
   /**
    * Takes only named slots that meet all terms, as in "os=android,name!=pixel-a,version>=13". The operators
    * `>=` and `<` compare numbers separated by dots, and match no other value. It implies `pool`. Fails
-   * with the reason "other_permits" if too few slots match, and waits while they are disabled.
+   * with the reason "other_permits" if too few slots match, and waits while they are disabled. It gets any
+   * of the free matches. An empty selector is invalid, and so is `undefined` without `pool`.
    */
   select?: string;
   /** How many permits or slots to take. Default: 1. */
   weight?: number;
-  /** Lose the lock after this long, even though the process is alive. */
+  /** Lose the lock after this long, even though the process is alive. It counts as lost after 90% of it. */
   holdLimitMs?: number;
   /** How long nobody gets the lock after this hold is lost. */
   lockDelayMs?: number;
@@ -56,7 +57,11 @@ export interface LockOptions extends LeadOptions {
   atLeastMs?: number;
   /**
    * Do not wait for the release, which then shares a request with an acquire that follows at once.
-   * Another client's try may still find the lock taken just afterwards.
+   * Another client's try may still find the lock taken just afterwards. A plain `using` then works.
+   *
+   * `close` and a normal exit wait up to 5 s for the release. After a crash, `process.exit` or an uncaught
+   * exception, the lock may last until its TTL. The caller is not told of a revocation that only the response
+   * shows. Code that blocks the event loop right after the release delays it.
    */
   releaseInBackground?: boolean;
   ifAvailable?: false;
@@ -67,8 +72,17 @@ export interface TryOptions extends Omit<LockOptions, "ifAvailable"> {
   ifAvailable: boolean;
 }
 
+export interface DivideOptions {
+  /** How many partitions there are. All workers must agree, so stop the fleet to change the number. */
+  partitions: number;
+  /** How long the partitions outlive this process. Default: the cluster's, normally 30,000. */
+  ttlMs?: number;
+  /** Makes the worker leave the fleet. */
+  signal?: AbortSignal;
+}
+
 export interface ObserveOptions {
-  /** Fail with UnavailableError if the state could not be confirmed for this long. Default: 15,000. */
+  /** Fail with UnavailableError if the state could not be confirmed for this long; the leader is then unknown. Default: 15,000. */
   withinMs?: number;
   /** Ends the observation with the signal's reason. */
   signal?: AbortSignal;

@@ -9,14 +9,17 @@ import { type Devices, devicesOf, Inventory } from "./inventory.js";
 import { type Leader, same } from "./observer.js";
 import { type Queries, withAge, withDelay } from "./queries.js";
 import { check, checkName, MOST_POOL_SLOTS } from "./request.js";
+import { PAUSE } from "./share.js";
 import { matches, parseSelector, type Term } from "./slots.js";
 import type { Holder, LockState, StoredFile, Waiter } from "./state.js";
+import type { Watch, Watcher } from "./watch.js";
 
 /** The slots from `first` up to, but without, `end`. */
 type Span = [first: number, end: number];
 
 const DEFAULT_TTL = 30;
 const PIECE = 64 << 10; // bytes
+const SPREAD = 0x9e3779b97f4a7c15n; // 2^64 divided by the golden ratio
 
 /** A hold in the fake's table. It is listed by each of its locks. */
 class Claim implements Grant {
@@ -64,13 +67,14 @@ class Claim implements Grant {
     const { hold, table } = this;
     this.#since = table.now();
     const parts = this.locks.map((lock) => {
-      lock.admit(this);
+      const token = ++table.lastToken;
+      lock.admit(this, token);
       const listed = this.weight > MOST_SLOTS ? [] : (this.spans.get(lock) ?? []);
       const slots = listed.flatMap(([first, end]) => Array.from({ length: end - first }, (_, index) => first + index));
       const { pool } = lock;
       const namedSlots = pool?.inventory?.describe(slots);
       pool?.inventory?.mark(hold.request.shared ? slots : pool.numbers(), { dirty: true });
-      return { name: lock.name, token: ++table.lastToken, slots, namedSlots };
+      return { name: lock.name, token, slots, namedSlots };
     });
     const lease = { ttl: 1000 * (hold.request.ttl ?? DEFAULT_TTL), until: Infinity };
     hold.grant(this, parts, lease, table.now() + TRUST * hold.limitMs);
@@ -228,6 +232,14 @@ class Pool {
     return [...slots];
   }
 
+  /** As on a server, named slots are spread by the token, and other slots are the lowest free ones. */
+  choose(claim: Claim, token: bigint): Span[] {
+    const free = this.unclaimed(claim);
+    const start = this.inventory ? Number((BigInt.asUintN(64, token * SPREAD) * BigInt(free.length)) >> 64n) : 0;
+    const chosen = [...free.slice(start), ...free.slice(0, start)].slice(0, claim.weight);
+    return chosen.sort((a, b) => a - b).map((slot) => [slot, slot + 1]);
+  }
+
   admits(claim: Claim): boolean {
     if (claim.hold.request.shared) return claim.weight <= this.unclaimed(claim).length;
     const { waiters } = this.lock;
@@ -272,6 +284,7 @@ class Lock {
   pool?: Pool;
   holders: Claim[] = [];
   waiters: Claim[] = [];
+  readonly watchers = new Set<Watcher>();
   #delays = 0; // the lock-delays that are running
   #delayedUntil = -Infinity;
 
@@ -308,6 +321,7 @@ class Lock {
         this.table.serve([this]);
       }, 1000 * delay);
     }
+    if (this.holders.includes(claim)) this.tellWatchers();
     this.holders = this.holders.filter((other) => other !== claim);
     this.waiters = this.waiters.filter((other) => other !== claim);
   }
@@ -318,10 +332,15 @@ class Lock {
   }
 
   /** Makes a waiter a holder. */
-  admit(claim: Claim): void {
-    if (claim.permits) claim.spans.set(this, this.#lowestSlots(claim));
+  admit(claim: Claim, token: bigint): void {
+    if (claim.permits) claim.spans.set(this, this.pool ? this.pool.choose(claim, token) : this.#lowestSlots(claim));
     this.waiters.splice(this.waiters.indexOf(claim), 1);
     this.holders.push(claim);
+    this.tellWatchers();
+  }
+
+  tellWatchers(): void {
+    for (const watcher of this.watchers) watcher.onEvent("");
   }
 
   keepRunningForWaiters(): void {
@@ -344,9 +363,7 @@ class Lock {
     return this.holders.flatMap((holder) => holder.spans.get(this) ?? []);
   }
 
-  #lowestSlots(claim: Claim): Span[] {
-    const { weight } = claim;
-    if (this.pool) return this.pool.unclaimed(claim).slice(0, weight).map((slot) => [slot, slot + 1]);
+  #lowestSlots({ weight }: Claim): Span[] {
     const taken = this.taken().sort(([a], [b]) => a - b);
     const spans: Span[] = [];
     let [first, missing] = [0, weight];
@@ -393,6 +410,10 @@ class Table {
     this.available = false;
     for (const lock of this.#locks.values()) for (const { hold } of [...lock.waiters]) hold.fail(outage());
     this.serve([]); // for the observers
+  }
+
+  holders(): Claim[] {
+    return [...new Set([...this.#locks.values()].flatMap((lock) => lock.holders))];
   }
 
   lock(name: string): Lock {
@@ -475,6 +496,23 @@ class FakeBackend extends Backend {
     return onEnd;
   }
 
+  watch(name: string, watcher: Watcher): Watch {
+    const { watchers } = this.table.lock(name);
+    watcher.signal.addEventListener("abort", () => watchers.delete(watcher));
+    return { live: true, start: () => watchers.add(watcher).has(watcher) };
+  }
+
+  /** Fake timers control it. A test may wait for the end of a pause, but a worker at rest keeps no process running. */
+  after(delay: number, action: () => void): () => void {
+    const timer = setTimeout(action, Math.ceil(delay));
+    if (Math.round(delay) > PAUSE) timer.unref?.();
+    return () => clearTimeout(timer);
+  }
+
+  keepRunning(): () => void {
+    return () => {};
+  }
+
   protected acquire(hold: Hold): void {
     const [earlier] = this.unawaitedReleases(hold.request.names); // it must not fail a try
     if (earlier) earlier.afterRelease(() => this.acquire(hold));
@@ -500,27 +538,51 @@ class FakeBackend extends Backend {
   }
 }
 
+/** The holds are all lost before the first is granted again, as with a session. */
+function expire(claims: readonly Claim[]): void {
+  for (const { hold } of claims) hold.lose("the test has let its lease expire", "lease_expired");
+  for (const claim of claims) claim.expire();
+  for (const { hold } of claims) hold.notify();
+}
+
 /** A cluster in memory. Its clients exclude each other, and lose a lock only when the test says so. */
 export class Fake {
   readonly #table: Table;
 
   /** `appendBytes` is the cluster's limit on one append, and has the same default. */
-  constructor({ appendBytes = 1 << 20 }: { appendBytes?: number } = {}) {
+  constructor(options?: { appendBytes?: number });
+  /**
+   * With a server's tokens, it also chooses that server's named slots.
+   * @internal
+   */
+  constructor(options: { appendBytes?: number }, lastToken: bigint);
+  constructor({ appendBytes = 1 << 20 }: { appendBytes?: number } = {}, lastToken = 0n) {
     check(Number.isInteger(appendBytes) && appendBytes >= 0, "appendBytes must be a number of bytes");
     this.#table = new Table(appendBytes);
+    this.#table.lastToken = lastToken;
   }
 
   client(label = "fake"): Client {
     return new Client({}, new FakeBackend(this.#table, label));
   }
 
-  /** Lets the holders' leases expire. The next waiter gets the lock while they may still work. */
-  lose(name: string): void {
-    for (const claim of this.#holds(name)) {
-      claim.hold.lose("the test has let its lease expire", "lease_expired");
-      claim.expire();
-      claim.hold.notify();
-    }
+  /**
+   * Lets the holders' leases expire. The next waiter gets the lock while they may still work. With `slot`, only
+   * the holder of that slot loses it, as in `lose("orders/partitions", { slot: 3 })`. Unlike a server, the fake
+   * ignores the minimum hold time.
+   */
+  lose(name: string, { slot }: { slot?: number } = {}): void {
+    const lock = this.#table.lock(name);
+    const claims = this.#holds(name).filter((claim) => slot === undefined || claim.asHolderOf(lock).slots.includes(slot));
+    if (claims.length === 0) throw new InvalidArgumentError(`nobody holds slot ${slot} of "${name}"`, "not_found");
+    expire(claims);
+  }
+
+  /** Lets all leases of the clients with this label expire. Their workers then join again. */
+  loseClient(label: string): void {
+    const claims = this.#table.holders().filter((claim) => claim.label === label);
+    if (claims.length === 0) throw new InvalidArgumentError(`no client with the label "${label}" holds a lock`, "not_found");
+    expire(claims);
   }
 
   /** Revokes the lock as an operator would. The next waiter gets it once the holders release it. */
@@ -532,6 +594,7 @@ export class Fake {
       if (claim.kept) lock.remove(claim, false);
       claim.hold.notify();
     }
+    lock.tellWatchers();
     this.#table.serve([lock]);
   }
 

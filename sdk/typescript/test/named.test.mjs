@@ -37,7 +37,7 @@ test("a close releases only a marked lock", async () => {
     marked.markClean();
     await client.close();
     const slots = await world.client().request("closed", options, ({ namedSlots }) => namedSlots);
-    assert.deepEqual(slots, [{ number: 1, name: "iphone", attributes: { os: "ios" }, dirty: false }]);
+    assert.deepEqual(slots, [{ ...marked.namedSlots[0], dirty: false }]);
     for (const lock of [marked, unmarked]) await assert.rejects(lock.release(), LockLostError);
   }
 });
@@ -45,12 +45,21 @@ test("a close releases only a marked lock", async () => {
 test("a lost lock leaves its slot dirty", async () => {
   const fake = new Fake();
   fake.applyInventory("phones", PHONES);
-  const lock = await fake.client().acquire("phones", { pool: true });
+  const lock = await fake.client().acquire("phones", { select: "os=ios" });
   lock.markClean();
   fake.lose("phones");
   assert.throws(() => lock.markDisabled(), LockLostError);
   await assert.rejects(lock.release(), LockLostError);
-  assert(await fake.client().request("phones", { pool: true }, ({ namedSlots }) => namedSlots[0].dirty));
+  assert(await fake.client().request("phones", { select: "os=ios" }, ({ namedSlots }) => namedSlots[0].dirty));
+});
+
+test("the fake spreads only named slots", async () => {
+  const fake = new Fake();
+  fake.applyInventory("named", { a: {}, b: {}, c: {}, d: {}, e: {} });
+  fake.setPool("plain", 5);
+  for (const [name, want] of Object.entries({ named: [[3, 4], [1, 2], [0, 4], [2, 3], [0, 1]], plain: Array(5).fill([0, 1]) })) {
+    for (const slots of want) assert.deepEqual(await fake.client().request(name, { pool: true, weight: 2 }, (lock) => lock.slots), slots);
+  }
 });
 
 test("bad input", async () => {

@@ -34,6 +34,12 @@ test("the README's shutdown releases the lock", async () => {
   assert.deepEqual((await server.lock("scheduler")).holders, []);
 });
 
+test("a busy error names the holder", async () => {
+  await new Client({ servers: server.address, label: "owner" }).request("busy", async () => {
+    for (const waitMs of [0, 200]) await assert.rejects(client.acquire("busy", { waitMs }), /cannot acquire "busy": .*held by "owner"/);
+  });
+});
+
 test("the exit releases what a closed client has", async () => {
   await once(run(`${PRELUDE} await client.acquire("exit", { ttlMs: 600_000 }); await client.close();`), "exit");
   assert.deepEqual((await server.lock("exit")).holders, []);

@@ -14,6 +14,7 @@ from . import _background, _clock, _green, _hold
 from ._backend import END
 from ._base import BaseClient, Items
 from ._block import Block, ExitMethod, take_block
+from ._crews import work_in_threads
 from ._errors import NotAcquired
 from ._file import Download
 from ._hold import RELEASE_WAIT
@@ -22,6 +23,7 @@ from ._observer import Leader
 from ._promise import Promise
 from ._records import FileInfo, LockInfo
 from ._request import Request
+from ._worker import Run
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -81,7 +83,10 @@ class _Holder(Holder):
         """Appends to a file on the server, exactly once, and returns the offset of the data.
 
         Concurrent appends keep the order of the calls, and a release is sent after them. The server
-        refuses if the lock is lost. After LockLost or Unavailable, the data may be there.
+        refuses if the lock is lost. After LockLost or Unavailable, the data may be there, but never
+        behind a later write that has succeeded. The exit waits 5 s for pending writes.
+
+        A file belongs to the lock of its first append.
         With `lock_all`, `lock` names the one that guards the file. Default: the first.
         """
         return self._append(file, data, lock).wait().result()
@@ -91,7 +96,11 @@ class _Holder(Holder):
         self._write(file, None, lock).wait().result()
 
     def extend(self, hold_limit: float | None = None) -> None:
-        """Restarts the hold limit from now: with these seconds, or else with the lock's `hold_limit`."""
+        """Restarts the hold limit from now: with these seconds, or else with the lock's `hold_limit`.
+
+        After a call that may or may not have taken effect, the shorter limit applies until another succeeds.
+        Until the client knows the cluster's `drift-ppm`, the hold can then count as lost after 60% of it.
+        """
         self._extend(hold_limit).wait().result()
 
 
@@ -125,7 +134,11 @@ class Hold(_Holder, BaseHold):
 class Lock(_Holder, BaseLock):
     """A lock, as a context manager or a decorator. Get it from a Client's lock, semaphore, pool or lead.
 
-    Threads can share one, as they share the locks and semaphores of `threading`.
+    Threads can share one, as they share the locks and semaphores of `threading`. A `with` block
+    ends the hold that it began, in whichever thread, and yields an object for that hold alone. It does not
+    start if the hold is already known to be lost. On the shared object, `token`, `slots`, `held` and `lost`
+    refer to the caller's own hold, or else to those of all users. `token` and `slots` raise RuntimeError if
+    that means several.
     """
 
     def __init__(self, client: "Client", request: Request, wait: float) -> None:
@@ -148,7 +161,23 @@ class Lock(_Holder, BaseLock):
     def take(self, blocking: bool = True, timeout: float | None = -1) -> Hold | None:
         """Like `acquire`, but returns the hold as an object of its own, or None.
 
-        Only that object ends the hold, so it is the way to hand work to an executor.
+        Only that object ends the hold, so it is the way to hand work to an executor. Also use it with
+        `run_in_executor`, whose threads serve many callers, so that `release` and `held` on the lock cannot
+        tell whose hold is meant:
+
+            # In a shared executor, a release would queue behind the threads that wait for it.
+            waiters = concurrent.futures.ThreadPoolExecutor()
+
+            async def export():
+                loop, lock = asyncio.get_running_loop(), client.lock("export", wait=60, hold_limit=600)
+                if hold := await loop.run_in_executor(waiters, lock.take):
+                    try:
+                        print("exporting with token", hold.token)
+                    finally:
+                        await loop.run_in_executor(None, hold.release)
+
+        Cancelling that task does not stop the thread, whose hold then lasts until its `hold_limit`.
+        `dlm.aio` leaves nothing behind.
         """
         hold = self._new_hold(self._wait_of(blocking, timeout), None, explicit=True)
         try:
@@ -157,7 +186,19 @@ class Lock(_Holder, BaseLock):
             return None
 
     def release(self) -> None:
-        """Releases the caller's hold, or else another's. Raises LockLost if it turns out to be lost."""
+        """Releases the caller's hold, or else another's. Raises LockLost if it turns out to be lost.
+
+        It waits up to 5 s for the response, which may be the first sign of a revocation, or that the cluster
+        has ended the hold within its lease. An expiry after the work is no loss. The release is then
+        repeated in the background, until the cluster answers or the client is closed.
+
+        On a shared object, the first of these rules that applies chooses the hold:
+
+        1. If the caller has holds, it ends the latest.
+        2. If the caller's last acquire of this object failed, it raises RuntimeError.
+        3. It ends any hold that another caller took with `acquire`. If there are several, and the program
+           has read their `slots`, all stay taken until each has been released: any may still be in use.
+        """
         _finish(self._end_meant(None), raises=True)
 
     def __enter__(self) -> "Lock":
@@ -250,11 +291,48 @@ class Client(BaseClient[Lock]):
 
     _new_lock, _runner = Lock, staticmethod(_green.current_thread)
 
+    def divide(
+        self,
+        name: str,
+        partitions: int,
+        work: Callable[[int, Hold], object],
+        *,
+        ttl: float | None = None,
+        stop: threading.Event | None = None,
+    ) -> None:
+        """Joins a fleet, and runs `work(partition, hold)` in a thread for each partition of its share.
+
+        All callers with this name, in any language, divide the partitions 0 to `partitions` - 1 evenly.
+        The work must return once `hold.lost` is set: for a handover, a revocation, or as early before
+        the end of the lease as with `lead`. The partition moves only after that, or when the lease has
+        expired, and gets a higher `hold.token`. The work can neither release its hold nor append under it.
+
+        Work that returns or raises by itself starts again after 1 s, under the same hold. The logger
+        "dlm" gets its error. The call outlasts losses and outages.
+
+        The call ends only after all its work has. It returns once `stop` is set. It raises LockLost after
+        `close`, and any error that repeating cannot cure: AccessDenied unless the token has only expired,
+        TLSError, ClusterMismatch, ServerTooOld, or InvalidArgument, as for another number of partitions.
+        Ctrl-C also stops the work and waits for it, until a second Ctrl-C. A forked child is no member.
+        """
+        if inspect.iscoroutinefunction(work):
+            raise TypeError(f"{work!r} is asynchronous: use dlm.aio.Client")
+        if stop is not None and not hasattr(stop, "is_set"):
+            raise TypeError(f"stop must be a threading.Event, not {stop!r}")
+
+        def call(run: Run) -> None:
+            result = work(run.partition, Hold(self._lock_of(run), run.hold))
+            if inspect.iscoroutine(result):
+                result.close()
+                raise TypeError(f"{work!r} returned a coroutine: use dlm.aio.Client")
+
+        work_in_threads(self._worker(name, partitions, work, ttl), call, stop)
+
     def observe(self, name: str, *, within: float | None = 15) -> Generator[Leader | None, None, None]:
         """Yields the leader of an election, or None if there is none, and then each change.
 
         A slow reader may skip states. Raises Unavailable if the state could not be confirmed for
-        `within` seconds.
+        `within` seconds. Treat the leader as unknown then, and call it again.
         """
         yield from _stream(self._leaders(name, within))
 
@@ -283,6 +361,10 @@ class Client(BaseClient[Lock]):
         """Ends all waits, and reports each lock as lost. It stays taken until its user releases it.
 
         Waits up to 5 s for the `with` blocks of other threads to end. A signal handler may call it.
+
+        A lock that the closing thread, or one that has ended, took with `acquire` is no longer renewed.
+        It is released by `release` or at exit, or else expires. If its slots have been marked, `close`
+        releases it, except during its minimum hold time.
         """
         self._close().wait(0 if _green.in_hub() else RELEASE_WAIT)
 

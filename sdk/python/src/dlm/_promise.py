@@ -44,6 +44,9 @@ class Promise(Generic[T]):
         else:
             self._wakes.append(action)
 
+    def error(self) -> BaseException | None:
+        return self._error
+
     def result(self) -> T:
         if self._error:
             raise self._error

@@ -1,4 +1,4 @@
-"""The API for asyncio. It has the same methods and errors as the blocking API."""
+"""The API for asyncio. It has the methods and errors of the blocking API, which documents their rules."""
 
 import asyncio
 import contextlib
@@ -6,7 +6,7 @@ import functools
 import inspect
 import math
 import weakref
-from collections.abc import AsyncGenerator, Callable, Coroutine
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
 from . import _clock, _green, _hold
@@ -14,6 +14,7 @@ from ._backend import END
 from ._base import BaseClient, Items
 from ._block import Block, ExitMethod, take_block
 from ._caller import Caller, begins_with, inherited
+from ._crews import work_in_tasks
 from ._errors import NotAcquired
 from ._hold import RELEASE_WAIT
 from ._lock import BaseHold, BaseLock, Holder, raise_loss, refuse_lost_block
@@ -264,11 +265,30 @@ class Client(BaseClient[Lock]):
 
     _new_lock, _runner = Lock, staticmethod(_current_task)
 
+    async def divide(
+        self,
+        name: str,
+        partitions: int,
+        work: Callable[[int, Hold], Awaitable[object]],
+        *,
+        ttl: float | None = None,
+    ) -> None:
+        """Joins a fleet, and runs `work(partition, hold)` in a task for each partition of its share.
+
+        The rules are those of `dlm.Client.divide`. To stop the work, the call sets `hold.lost` and cancels
+        the task once, so clean up in a `finally`. A cancellation does not stop a thread of `to_thread`:
+        let it watch `hold.held()`, and wait for it before the work returns.
+
+        Cancel the call to leave the fleet. It raises the cancellation after all its work has returned.
+        """
+        worker = self._worker(name, partitions, work, ttl)
+        await work_in_tasks(worker, lambda run: work(run.partition, Hold(self._lock_of(run), run.hold)))
+
     async def observe(self, name: str, *, within: float | None = 15) -> AsyncGenerator[Leader | None, None]:
         """Yields the leader of an election, or None if there is none, and then each change.
 
         A slow reader may skip states. Raises Unavailable if the state could not be confirmed for
-        `within` seconds.
+        `within` seconds. Treat the leader as unknown then, and call it again.
         """
         with contextlib.closing(self._leaders(name, within)) as leaders:
             for leader in leaders:

@@ -49,6 +49,18 @@ async def finish(lock: dlm.aio.Lock, command: dict) -> dict:
     return {"value": reasons[0]} if reasons else {"offsets": results}
 
 
+async def divide(client, command):
+    async def work(partition, hold):
+        common.log_work(command, "start", partition, hold)
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(command.get("wait", 0))
+            common.log_work(command, "end", partition, hold)
+
+    await client.divide(command["lock"], command["permits"], work, ttl=command.get("ttl"))
+
+
 async def do(command):
     client, lock = objects.get(command.get("client")), objects.get(command.get("hold"))
     match command["op"]:
@@ -109,6 +121,14 @@ async def do(command):
             objects[command["id"]] = client.observe(command["lock"], within=common.OBSERVE_WITHIN)
         case "next":
             return common.describe_leader(await anext(objects[command["observer"]]))
+        case "divide":
+            objects[command["id"]] = asyncio.create_task(divide(client, command))
+        case "leave":
+            lock.cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await lock
+        case "divided":
+            await lock
         case "block":
             return common.block(command, lock)
         case "fork":

@@ -8,6 +8,7 @@ import queue
 import random
 import signal
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import common
@@ -109,6 +110,31 @@ def finish(lock: dlm.Lock, command: dict) -> dict:
         return {"value": e.reason}
 
 
+class Worker(threading.Thread):
+    def __init__(self, client, command):
+        super().__init__(daemon=True)
+        self.client, self.command, self.stop, self.error = client, command, threading.Event(), None
+        self.start()
+
+    def run(self):
+        name, partitions, ttl = self.command["lock"], self.command["permits"], self.command.get("ttl")
+        try:
+            self.client.divide(name, partitions, self.work, ttl=ttl, stop=self.stop)
+        except dlm.Error as e:
+            self.error = e
+
+    def work(self, partition, hold):
+        common.log_work(self.command, "start", partition, hold)
+        hold.lost.wait()
+        time.sleep(self.command.get("wait", 0))
+        common.log_work(self.command, "end", partition, hold)
+
+    def result(self):
+        self.join()
+        if self.error:
+            raise self.error
+
+
 def do(command):
     client, lock = objects.get(command.get("client")), objects.get(command.get("hold"))
     match command["op"]:
@@ -171,6 +197,13 @@ def do(command):
             objects[command["id"]] = client.observe(command["lock"], within=common.OBSERVE_WITHIN)
         case "next":
             return common.describe_leader(next(objects[command["observer"]]))
+        case "divide":
+            objects[command["id"]] = Worker(client, command)
+        case "leave":
+            lock.stop.set()
+            lock.result()
+        case "divided":
+            lock.result()
         case "block":
             return common.block(command, lock)
         case "fork":

@@ -23,7 +23,7 @@ CAPABILITIES: list[str] = [
     "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
     "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
     "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
-    "named-slots", "comparisons", "fake-outages",
+    "named-slots", "comparisons", "fake-outages", "fleets",
     "awaits-unlock", "checked-release", "limited-waits", "lasting-release", "pool-tries",
 ]
 
@@ -99,6 +99,14 @@ def new_lock(client, command):
     if "lead" in command:
         return client.lead(command["lock"], command["lead"], **options)
     return (client.semaphore if "permits" in options else client.lock)(command["lock"], **options)
+
+
+def log_work(command, event, partition, hold):
+    file = os.open(command["file"], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+    try:
+        os.write(file, f"{event} {command['text']} {partition} {hold.token}\n".encode())
+    finally:
+        os.close(file)
 
 
 def do(command):

@@ -1,9 +1,10 @@
 // The conformance driver for the TypeScript library. See package protocol for the commands.
 
 import { once } from "node:events";
-import { readSync } from "node:fs";
+import { appendFileSync, readSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import * as dlm from "dlm-client";
 
 // A starved machine must not look like an outage.
@@ -15,7 +16,7 @@ const CAPABILITIES = [
   "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
   "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
   "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
-  "named-slots", "comparisons", "fake-outages",
+  "named-slots", "comparisons", "fake-outages", "fleets",
   "awaits-unlock", "checked-release", "limited-waits", "lasting-release", "pool-tries",
 ];
 
@@ -71,6 +72,19 @@ function acquire(client, command) {
     else hold.done = client.request(name, options, callback);
     hold.done.catch(reject);
   });
+}
+
+function divide(client, { id, lock: name, permits, ttl, file, text: worker, wait = 0 }) {
+  const controller = new AbortController();
+  const options = { partitions: permits, ...optionsOf({ ttl }), signal: controller.signal };
+  const done = client.divide(name, options, async (partition, { token, signal }) => {
+    appendFileSync(file, `start ${worker} ${partition} ${token}\n`);
+    if (!signal.aborted) await once(signal, "abort");
+    await sleep(1000 * wait);
+    appendFileSync(file, `end ${worker} ${partition} ${token}\n`);
+  });
+  done.catch(() => {}); // a later command asks for the error
+  objects.set(id, { controller, done });
 }
 
 /** Does what the fake timers of a test framework do. */
@@ -159,6 +173,13 @@ async function run(command) {
       const { value: leader } = await objects.get(command.observer).next();
       return leader && { token: String(leader.token), value: leader.value };
     }
+    case "divide":
+      return divide(client, command);
+    case "leave":
+      hold.controller.abort();
+      return hold.done;
+    case "divided":
+      return hold.done;
     case "block":
       reply(command);
       readSync(3, Buffer.alloc(1));

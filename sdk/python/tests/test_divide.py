@@ -1,0 +1,387 @@
+"""`divide` with real threads and tasks, on the fake and on a server. test_share.py draws the decisions."""
+
+import asyncio
+import contextlib
+import logging
+import queue
+import signal
+import subprocess
+import sys
+import threading
+import unittest
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
+from typing import Any
+from unittest import mock
+
+from harness import Server, eventually
+from oidc import Site
+
+import dlm
+from dlm import _background, _clock
+
+logging.getLogger("dlm").setLevel(logging.ERROR)
+
+
+def setUpModule() -> None:
+    global server
+    server = Server()
+    unittest.addModuleCleanup(server.close)
+
+
+class Ledger:
+    """Records the work of a fleet, and judges its overlaps and tokens."""
+
+    def __init__(self) -> None:
+        self.running: dict[tuple[str, int], Any] = {}  # the holds, by worker and partition
+        self.starts: list[tuple[str, int, int]] = []
+        self.faults: list[str] = []
+        self.stuck: set[str] = set()  # the workers whose work does not stop yet
+        self._tokens: dict[int, int] = {}
+        self._owners: dict[int, set[str]] = {}
+        self._mutex = threading.Lock()
+
+    @contextlib.contextmanager
+    def work(self, worker: str, partition: int, hold: Any) -> Iterator[None]:
+        with self._mutex:
+            owners = self._owners.setdefault(partition, set())
+            for other in owners:
+                if other == worker or not self.running[other, partition]._hold.lost_by("lease_expired"):
+                    self.faults.append(f"{worker} starts {partition} while {other} works on it")
+            if hold.token <= self._tokens.get(partition, 0):
+                self.faults.append(f"{worker} has {partition} with the old token {hold.token}")
+            self.running[worker, partition], self._tokens[partition] = hold, hold.token
+            self.starts.append((worker, partition, hold.token))
+            owners.add(worker)
+        try:
+            yield
+        finally:
+            with self._mutex:
+                del self.running[worker, partition]
+                owners.discard(worker)
+
+    def counts(self) -> dict[str, int]:
+        workers = [worker for worker, _ in self.running.copy()]
+        return {worker: workers.count(worker) for worker in set(workers)}
+
+
+def in_thread(function: Callable[[], object]) -> Future[object]:
+    def run() -> None:
+        try:
+            result.set_result(function())
+        except BaseException as e:
+            result.set_exception(e)
+
+    result: Future[object] = Future()
+    threading.Thread(target=run, daemon=True).start()
+    return result
+
+
+class Threads(unittest.TestCase):
+    def setUp(self) -> None:
+        self.fake, self.ledger, self.name = dlm.testing.Fake(), Ledger(), self.id()
+        self.on_server = False
+        self.members, self.partitions = f"{self.name}/members", f"{self.name}/partitions"
+        self.addCleanup(lambda: self.assertEqual(self.ledger.faults, []))
+
+    def call(self, label: str, partitions: int, work: Any = None) -> tuple[Any, Any, Any]:
+        """Returns the future of a call, and the functions that stop it and close its client."""
+
+        def steady(partition: int, hold: dlm.Hold) -> None:
+            with self.ledger.work(label, partition, hold):
+                hold.lost.wait()
+                eventually(lambda: label not in self.ledger.stuck)
+                hold.check()  # its error is not logged
+
+        client = dlm.Client(server.address, label=label) if self.on_server else self.fake.client(label)
+        stop = threading.Event()
+        call = in_thread(lambda: client.divide(self.name, partitions, work or steady, stop=stop))
+        return call, stop.set, client.close
+
+    def join(self, label: str, partitions: int, work: Any = None) -> Any:
+        call, stop, close = self.call(label, partitions, work)
+        self.addCleanup(call.exception, 60)
+        self.addCleanup(stop)
+        self.addCleanup(self.ledger.stuck.clear)
+        return mock.Mock(call=call, stop=stop, close=close)
+
+    def expect(self, moves: int | None = None, **counts: int) -> None:
+        eventually(lambda: self.ledger.counts() == counts and len(self.ledger.starts) >= (moves or 0))
+        if moves is not None:
+            self.assertEqual(len(self.ledger.starts), moves)
+        self.ledger.starts.clear()
+
+    def test_one_client_hands_over_1000_partitions(self) -> None:
+        for self.on_server in False, True:
+            self.ledger = Ledger()
+            a = self.join("a", 1000)
+            self.expect(1000, a=1000)
+            b = self.join("b", 1000)
+            self.expect(500, a=500, b=500)
+            a.stop()
+            self.assertIsNone(a.call.result(60))
+            self.expect(500, b=1000)
+            b.stop()
+            b.call.result(60)
+            self.assertEqual((self.ledger.running, self.ledger.faults), ({}, []))
+        self.assertEqual(server.lock(self.partitions)["holders"], [])
+
+    def test_leave_ends_the_membership_first_and_waits_for_the_work(self) -> None:
+        a = self.join("a", 3)
+        self.expect(a=3)
+        self.join("b", 3)
+        self.expect(a=2, b=1)
+        self.ledger.stuck.add("a")
+        a.stop()
+        eventually(lambda: self.fake.waiters(self.partitions) == ["b", "b"])
+        self.assertEqual((self.fake.holders(self.members), a.call.done()), (["b"], False))
+        self.ledger.stuck.clear()
+        with self.assertNoLogs("dlm", "ERROR"):
+            self.expect(2, b=3)
+
+    def test_loss_of_one_partition_waits_for_its_old_work(self) -> None:
+        self.join("a", 3)
+        self.expect(a=3)
+        self.ledger.stuck.add("a")
+        self.fake.lose(self.partitions, slot=1)
+        self.assertEqual([self.ledger.running["a", p].held() for p in range(3)], [True, False, True])
+        eventually(lambda: len(self.fake.holders(self.partitions)) == 3)
+        self.assertEqual(self.ledger.starts, [])
+        self.ledger.stuck.clear()
+        self.expect(1, a=3)
+        self.assertRaisesRegex(dlm.InvalidArgument, "slot 3", self.fake.lose, self.partitions, slot=3)
+
+    def test_lost_worker_is_replaced_by_a_spare_one(self) -> None:
+        self.join("a", 1)
+        self.expect(a=1)
+        self.join("b", 1)
+        eventually(lambda: self.fake.waiters(self.members) == ["b"])
+        self.fake.lose_client("a")
+        self.expect(1, b=1)
+        eventually(lambda: self.fake.waiters(self.members) == ["a"])
+        self.assertRaises(dlm.InvalidArgument, self.fake.lose_client, "a")
+
+    def test_outlasts_revocations_and_an_outage(self) -> None:
+        a = self.join("a", 2)
+        self.expect(a=2)
+        for name in self.partitions, self.members:
+            self.fake.revoke(name)
+            self.expect(2, a=2)
+        self.fake.begin_outage()
+        with mock.patch.object(dlm.testing, "_outage", wraps=dlm.testing._outage) as refusal:
+            self.fake.lose_client("a")
+            eventually(lambda: refusal.called)
+        self.expect(0)
+        self.fake.end_outage()
+        self.expect(2, a=2)
+        self.assertFalse(a.call.done())
+
+    def test_close_keeps_a_partition_until_its_work_returns(self) -> None:
+        self.on_server = True
+        a = self.join("a", 2)
+        self.expect(a=2)
+        self.ledger.stuck.add("a")
+        closing = in_thread(a.close)
+        eventually(lambda: server.lock(self.members)["holders"] == [])
+        self.assertEqual(len(server.lock(self.partitions)["holders"]), 2)
+        self.ledger.stuck.clear()
+        self.assertEqual(a.call.exception(60).reason, "client_closed")
+        closing.result(60)
+        eventually(lambda: server.lock(self.partitions)["holders"] == [])
+
+    def test_other_number_ends_the_call(self) -> None:
+        self.join("a", 2)
+        self.expect(a=2)
+        self.assertEqual(self.join("b", 3).call.exception(60).reason, "other_permits")
+        self.expect(0, a=2)
+
+    def as_work(self, step: Callable[[Any], None]) -> Any:
+        return lambda _, hold: step(hold)
+
+    def test_work_starts_again_under_the_same_hold(self) -> None:
+        tokens: queue.Queue[int] = queue.Queue()
+        errors = [None, asyncio.CancelledError(), ValueError("bad row")]
+
+        def step(hold: Any) -> None:
+            tokens.put(hold.token)
+            if errors and (error := errors.pop()):
+                raise error
+
+        with self.assertLogs("dlm", "ERROR") as logs:
+            self.join("a", 1, self.as_work(step))
+            self.assertEqual(len({tokens.get(timeout=60) for _ in range(4)}), 1)
+        self.assertEqual(len(logs.output), 2)
+        self.assertRegex(logs.output[0], r"(?s)partition 0 of .* failed.*Traceback.*bad row")
+
+    def test_bad_input(self) -> None:
+        for partitions in 0, -1, 2**31, 1.5, "2", True, None:
+            self.assertIsInstance(self.call("a", partitions)[0].exception(60), dlm.InvalidArgument)
+        self.assertIsInstance(self.call("a", 1, "work")[0].exception(60), TypeError)
+        for self.name in "", "a/..", 7:
+            self.assertIsInstance(self.call("a", 1)[0].exception(60), dlm.InvalidArgument)
+
+
+class Tasks(Threads):
+    def call(self, label: str, partitions: int, work: Any = None) -> tuple[Any, Any, Any]:
+        async def steady(partition: int, hold: dlm.aio.Hold) -> None:
+            with self.ledger.work(label, partition, hold):
+                with contextlib.suppress(asyncio.CancelledError):
+                    await asyncio.Event().wait()
+                assert hold.lost.is_set()
+                while label in self.ledger.stuck:  # noqa: ASYNC110 (another thread changes it)
+                    await asyncio.sleep(0.01)
+
+        async def divide() -> None:
+            task = asyncio.ensure_future(client.divide(self.name, partitions, work or steady))
+            started.set_result(task)
+            with contextlib.suppress(asyncio.CancelledError):
+                await task
+                raise AssertionError("the call has returned by itself")
+
+        def stop() -> None:
+            task = started.result(60)
+            with contextlib.suppress(RuntimeError):  # its loop has ended
+                task.get_loop().call_soon_threadsafe(task.cancel)
+
+        real = self.on_server
+        client = dlm.aio.Client(server.address, label=label) if real else self.fake.aio_client(label)
+        started: Future[asyncio.Task[None]] = Future()
+        return in_thread(lambda: asyncio.run(divide())), stop, lambda: asyncio.run(client.close())
+
+    def as_work(self, step: Callable[[Any], None]) -> Any:
+        async def work(_: int, hold: dlm.aio.Hold) -> None:
+            step(hold)
+
+        return work
+
+    def test_second_cancellation_still_waits_for_the_work(self) -> None:
+        a = self.join("a", 1)
+        self.expect(a=1)
+        self.ledger.stuck.add("a")
+        a.stop()
+        eventually(lambda: self.fake.holders(self.members) == [])
+        a.stop()
+        self.join("b", 1)
+        eventually(lambda: self.fake.waiters(self.partitions) == ["b"])
+        self.assertEqual((self.ledger.counts(), a.call.done()), ({"a": 1}, False))
+
+    def test_end_of_the_loop_cancels_the_work_once(self) -> None:
+        events = []
+
+        async def work(*_: object) -> None:
+            try:
+                events.append("started")
+                await asyncio.Event().wait()
+            finally:
+                while self.fake.holders(self.members):  # noqa: ASYNC110
+                    await asyncio.sleep(0.01)
+                await asyncio.sleep(0.05)
+                events.append("cleaned up")
+
+        async def main() -> None:
+            call = asyncio.ensure_future(self.fake.aio_client().divide(self.name, 1, work))
+            while not events and not call.done():  # noqa: ASYNC110
+                await asyncio.sleep(0.01)
+
+        with self.assertNoLogs("dlm", "ERROR"):
+            asyncio.run(main())
+        self.assertEqual((events, self.fake.holders(self.partitions)), (["started", "cleaned up"], []))
+
+
+@contextlib.contextmanager
+def one_partition(client: dlm.Client, name: str, ttl: float | None = None) -> Iterator[queue.Queue[dlm.Hold]]:
+    """Yields the holds under which the work starts."""
+
+    def work(_: int, hold: dlm.Hold) -> None:
+        holds.put(hold)
+        hold.lost.wait()
+
+    holds, stop = queue.Queue[dlm.Hold](), threading.Event()
+    call = in_thread(lambda: client.divide(name, 1, work, ttl=ttl, stop=stop))
+    try:
+        yield holds
+    finally:
+        stop.set()
+        call.result(60)
+
+
+class Holds(unittest.TestCase):
+    def test_work_cannot_release(self) -> None:
+        with one_partition(dlm.testing.Fake().client(), "kept") as holds:
+            hold = holds.get(timeout=60)
+            self.assertRaisesRegex(RuntimeError, "divide releases", hold.release)
+            self.assertTrue(hold.held())
+
+    def test_stop_margin(self) -> None:
+        with dlm.Client(server.address) as client, one_partition(client, "margin", ttl=600) as holds:
+            hold, plain = holds.get(timeout=60), client.lock("margin", ttl=600).take()
+            with server.paused(), mock.patch.object(_clock, "now", return_value=_clock.now()) as now:
+                while hold.held():
+                    now.return_value += 1
+                now.return_value += 8
+                self.assertTrue(plain.held())
+
+    def test_expired_token_is_outlasted_and_missing_permission_is_not(self) -> None:
+        with Site() as site, dlm.Client(site.address, token_file=site.token_file) as client:
+            self.assertRaises(dlm.AccessDenied, client.divide, "other/fleet", 1, print)
+            with one_partition(client, "job/fleet", ttl=12) as holds:
+                first = holds.get(timeout=60)
+                site.expire("job/fleet/members")
+                self.assertTrue(first.held())
+                with mock.patch.object(_background, "warn") as warn:
+                    site.dlm("revoke", "job/fleet/partitions")
+                    eventually(lambda: "try again: the token" in str(warn.mock_calls))
+                site.write(site.issuer.token())
+                self.assertGreater(holds.get(timeout=60).token, first.token)
+
+
+PROGRAM = """
+import os, signal, sys, dlm
+client = dlm.Client(sys.argv[1])
+signal.signal(signal.SIGINT, signal.default_int_handler)
+signal.signal(signal.SIGTERM, lambda *_: client.close())
+
+def work(partition, hold):
+    if not (child := os.fork()):
+        print("child", hold.held(), flush=True)
+        os._exit(0)
+    os.waitpid(child, 0)
+    print("started", hold.held(), flush=True)
+    hold.lost.wait()
+    print("stopping", flush=True)
+    os.read(0, 1)
+    print("stopped", flush=True)
+
+try:
+    client.divide(sys.argv[2], 1, work)
+except (KeyboardInterrupt, dlm.LockLost) as e:
+    print(type(e).__name__)
+"""
+
+
+class Processes(unittest.TestCase):
+    def interrupted(self, name: str, number: int) -> subprocess.Popen[str]:
+        args = [sys.executable, "-W", "ignore", "-c", PROGRAM, server.address, name]
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        pipe = subprocess.PIPE
+        process = stack.enter_context(subprocess.Popen(args, stdin=pipe, stdout=pipe, text=True))
+        stack.callback(process.kill)
+        self.assertEqual([process.stdout.readline() for _ in "12"], ["child False\n", "started True\n"])
+        process.send_signal(number)
+        self.assertEqual(process.stdout.readline(), "stopping\n")
+        return process
+
+    def test_signal_waits_for_the_work_and_releases(self) -> None:
+        for number, error in (signal.SIGINT, "KeyboardInterrupt"), (signal.SIGTERM, "LockLost"):
+            process = self.interrupted(error, number)
+            self.assertEqual(len(server.lock(f"{error}/partitions")["holders"]), 1)
+            self.assertEqual(process.communicate("x", 60)[0], f"stopped\n{error}\n")
+            for lock in "members", "partitions":
+                self.assertEqual(server.lock(f"{error}/{lock}")["holders"], [])
+
+    def test_second_ctrl_c_leaves_the_partition_to_its_lease(self) -> None:
+        process = self.interrupted("twice", signal.SIGINT)
+        process.send_signal(signal.SIGINT)
+        self.assertEqual((process.wait(60), process.stdout.read()), (0, "KeyboardInterrupt\n"))
+        self.assertEqual(len(server.lock("twice/partitions")["holders"]), 1)

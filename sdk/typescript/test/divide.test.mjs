@@ -1,0 +1,259 @@
+// `divide` on the fake and on a server. share.test.mjs draws the decisions.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { AccessDeniedError, Client } from "dlm-client";
+import { Fake } from "dlm-client/testing";
+import { eventually, realServer } from "./harness.mjs";
+import { Site } from "./oidc.mjs";
+
+let skipped = 0;
+const realNow = Date.now;
+Date.now = () => realNow() + skipped;
+
+const warnings = [];
+process.removeAllListeners("warning").on("warning", (warning) => warnings.push(warning));
+const failures = () => warnings.filter(({ message }) => message.endsWith("failed"));
+
+const server = await realServer();
+const real = { client: (label) => new Client({ servers: server.address, label }) };
+
+/** Runs the work of a fleet, and judges its overlaps and tokens. */
+class Fleet {
+  running = new Set();
+  starts = 0;
+  stuck = new Set(); // the workers whose work does not stop yet
+  #tokens = new Map();
+  #faults = [];
+  #workers = [];
+
+  constructor(t, world, name, partitions) {
+    Object.assign(this, { world, name, partitions });
+    t.after(async () => {
+      this.stuck.clear();
+      await Promise.allSettled(this.#workers.map(({ leave }) => leave()));
+      assert.deepEqual([this.#faults, this.running.size], [[], 0]);
+    });
+  }
+
+  join(label, options) {
+    const [client, controller] = [this.world.client(label), new AbortController()];
+    const all = { partitions: this.partitions, signal: controller.signal, ...options };
+    const call = client.divide(this.name, all, (partition, lock) => this.#work({ label, partition, lock }));
+    const leave = () => {
+      controller.abort();
+      return call;
+    };
+    const worker = { client, call, leave, settled: false };
+    call.catch(() => {}).then(() => (worker.settled = true));
+    this.#workers.push(worker);
+    return worker;
+  }
+
+  async #work(run) {
+    const { label, partition, lock } = run;
+    for (const other of [...this.running].filter((other) => other.partition === partition)) {
+      const expired = other.lock.signal.reason?.reason === "lease_expired";
+      if (other.label === label || !expired) this.#faults.push(`${label} starts ${partition} while ${other.label} works on it`);
+    }
+    if (lock.token <= this.#tokens.get(partition)) this.#faults.push(`${label} has ${partition} with the old token ${lock.token}`);
+    this.#tokens.set(partition, lock.token);
+    this.starts++;
+    this.running.add(run);
+    try {
+      await sleep(2 ** 30, undefined, { signal: lock.signal }); // its error is not reported
+    } finally {
+      await eventually(() => !this.stuck.has(label));
+      this.running.delete(run);
+    }
+  }
+
+  async expect(moves, counts) {
+    const labels = () => [...this.running].map(({ label }) => label).sort().join();
+    const want = Object.entries(counts).flatMap(([label, count]) => Array(count).fill(label)).join();
+    await eventually(() => this.starts >= moves && labels() === want);
+    assert.equal(this.starts, moves);
+    this.starts = 0;
+  }
+}
+
+function onFake(t, partitions) {
+  const fake = new Fake();
+  return [new Fleet(t, fake, "orders", partitions), fake];
+}
+
+for (const [where, world] of Object.entries({ "the fake": new Fake(), "a server": real })) {
+  test(`one client hands over 1,000 partitions on ${where}`, async (t) => {
+    const fleet = new Fleet(t, world, "large", 1000);
+    const a = fleet.join("a");
+    await fleet.expect(1000, { a: 1000 });
+    const b = fleet.join("b");
+    await fleet.expect(500, { a: 500, b: 500 });
+    assert.equal(await a.leave(), undefined);
+    await fleet.expect(500, { b: 1000 });
+    await b.leave();
+    assert.deepEqual([(await b.client.lookup("large/partitions")).holders, failures()], [[], []]);
+  });
+}
+
+test("a leave ends the membership first, and waits for the work", async (t) => {
+  const [fleet, fake] = onFake(t, 3);
+  const a = fleet.join("a");
+  await fleet.expect(3, { a: 3 });
+  fleet.join("b");
+  await fleet.expect(1, { a: 2, b: 1 });
+  fleet.stuck.add("a");
+  void a.leave();
+  await eventually(() => fake.waiters("orders/partitions").length === 2);
+  assert.deepEqual([fake.holders("orders/members"), a.settled], [["b"], false]);
+  fleet.stuck.clear();
+  await fleet.expect(2, { b: 3 });
+});
+
+test("after the loss of one partition, its new work waits for the old", async (t) => {
+  const [fleet, fake] = onFake(t, 3);
+  fleet.join("a");
+  await fleet.expect(3, { a: 3 });
+  fleet.stuck.add("a");
+  fake.lose("orders/partitions", { slot: 1 });
+  assert.deepEqual([...fleet.running].map(({ lock }) => lock.held()), [true, false, true]);
+  await eventually(() => fake.holders("orders/partitions").length === 3);
+  assert.equal(fleet.starts, 0);
+  fleet.stuck.clear();
+  await fleet.expect(1, { a: 3 });
+  assert.throws(() => fake.lose("orders/partitions", { slot: 3 }), /slot 3/);
+});
+
+test("a spare worker replaces a lost one", async (t) => {
+  const [fleet, fake] = onFake(t, 1);
+  fleet.join("a");
+  fleet.join("b");
+  await fleet.expect(1, { a: 1 });
+  fake.loseClient("a");
+  await fleet.expect(1, { b: 1 });
+  await eventually(() => fake.waiters("orders/members").includes("a"));
+  assert.throws(() => fake.loseClient("a"), { reason: "not_found" });
+});
+
+test("a worker outlasts revocations and an outage, and warns once of each", async (t) => {
+  const [fleet, fake] = onFake(t, 2);
+  fleet.join("a");
+  await fleet.expect(2, { a: 2 });
+  warnings.length = 0;
+  for (const name of ["orders/partitions", "orders/members"]) {
+    fake.revoke(name);
+    await fleet.expect(2, { a: 2 });
+  }
+  assert.equal(warnings.length, 2);
+  fake.beginOutage();
+  fake.loseClient("a");
+  await eventually(() => warnings.some(({ message }) => message.includes("outage")));
+  await fleet.expect(0, {});
+  fake.endOutage();
+  await fleet.expect(2, { a: 2 });
+});
+
+test("a close keeps a partition until its work has ended", async (t) => {
+  const fleet = new Fleet(t, real, "closed", 2);
+  const a = fleet.join("a");
+  await fleet.expect(2, { a: 2 });
+  fleet.stuck.add("a");
+  const closing = a.client.close();
+  await eventually(async () => (await server.lock("closed/members")).holders.length === 0);
+  assert.equal((await server.lock("closed/partitions")).holders.length, 2);
+  fleet.stuck.clear();
+  await assert.rejects(a.call, { name: "LockLostError", reason: "client_closed" });
+  await closing;
+  await eventually(async () => (await server.lock("closed/partitions")).holders.length === 0);
+});
+
+test("another number of partitions ends the call", async (t) => {
+  const [fleet] = onFake(t, 2);
+  fleet.join("a");
+  await assert.rejects(fleet.join("b", { partitions: 3 }).call, { reason: "other_permits" });
+  await fleet.expect(2, { a: 2 });
+});
+
+test("an expired token is outlasted, and a missing permission is not", async (t) => {
+  const site = new Site();
+  const fleet = new Fleet(t, { client: () => new Client({ servers: site.address, tokenFile: site.tokenFile }) }, "job/fleet", 1);
+  t.after(() => site.close());
+  await site.open();
+  const { client } = fleet.join("a", { ttlMs: 12_000 });
+  t.after(() => client.close());
+  await assert.rejects(client.divide("other/fleet", { partitions: 1 }, assert.fail), AccessDeniedError);
+  await fleet.expect(1, { a: 1 });
+  await site.expire("job/fleet/members");
+  site.dlm("revoke", "job/fleet/partitions");
+  await eventually(() => warnings.some(({ message }) => /will try again: the token .* expired/.test(message)));
+  site.write();
+  await fleet.expect(1, { a: 1 });
+});
+
+test("work starts again after the pause, under the same hold, also with fake timers", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const [tokens, controller] = [[], new AbortController()];
+  const steps = [() => assert.fail("bad row"), () => Promise.reject(), () => {}, () => controller.abort()];
+  warnings.length = 0;
+  const call = new Fake().client().divide("orders", { partitions: 1, signal: controller.signal }, (_, { token }) => {
+    tokens.push(token);
+    return steps.shift()();
+  });
+  for (let runs = 1; runs <= 4; runs++) {
+    await nextTurn();
+    assert.equal(tokens.length, runs);
+    t.mock.timers.tick(1000);
+  }
+  await call;
+  assert.equal(new Set(tokens).size, 1);
+  assert.deepEqual(failures().map(({ detail }) => detail.includes("bad row")), [true, false]);
+});
+
+test("bad input", async () => {
+  const client = new Fake().client();
+  const partitions = [0, -1, 2 ** 31, 1.5, "2", undefined].map((partitions) => ({ partitions }));
+  for (const options of [...partitions, { waitMs: 1 }, { ttlMs: 0 }]) {
+    await assert.rejects(client.divide("orders", { partitions: 1, ...options }, assert.fail), { reason: "invalid" });
+  }
+  for (const args of [["", { partitions: 1 }, assert.fail], ["orders", 1, assert.fail], ["orders", { partitions: 1 }]]) {
+    await assert.rejects(client.divide(...args), { reason: "invalid" });
+  }
+  assert.equal(await client.divide("orders", { partitions: 1, signal: AbortSignal.abort() }, assert.fail), undefined);
+});
+
+async function output(t, body) {
+  const program = `import { Client } from "dlm-client"; import { Fake } from "dlm-client/testing"; ${body}`;
+  const child = spawn(process.execPath, ["--input-type=module", "-e", program], { env: { DLM_SERVER: server.address }, timeout: 60_000 });
+  t.after(() => child.kill());
+  const [printed, [code]] = await Promise.all([text(child.stdout), once(child, "exit")]);
+  return [printed, code];
+}
+
+test("the process runs while a worker pauses, and exits after the leave", async (t) => {
+  const body = `
+    const [controller, client] = [new AbortController(), new Client()];
+    let runs = 0;
+    await client.divide("exit", { partitions: 1, signal: controller.signal }, () => ++runs === 2 && controller.abort());
+    console.log(runs);`;
+  assert.deepEqual(await output(t, body), ["2\n", 0]);
+  assert.deepEqual((await server.lock("exit/partitions")).holders, []);
+});
+
+test("a worker at rest on the fake keeps no process running", async (t) => {
+  const body = `new Fake().client().divide("rest", { partitions: 1 }, () => new Promise(() => console.log("working")));`;
+  assert.deepEqual(await output(t, body), ["working\n", 0]);
+});
+
+test("work is told to stop by the stop margin", async (t) => {
+  const fleet = new Fleet(t, real, "margin", 1);
+  const { client } = fleet.join("a", { ttlMs: 600_000 });
+  await fleet.expect(1, { a: 1 });
+  const [[{ lock }], plain] = [fleet.running, await client.acquire("margin", { ttlMs: 600_000 })];
+  while (lock.held()) skipped += 1000; // no renewal can come in between
+  assert(plain.held());
+  await plain.release();
+});
