@@ -293,6 +293,9 @@ class Decisions(unittest.TestCase):
         want = [call.release("c"), call.stop_work(0), call.release("a"), call.start_work(0, "b")]
         self.assertEqual(effects.mock_calls, want)
 
+    def test_oldest_members_get_the_remainder(self) -> None:
+        self.assertEqual([share_of(11, [30, 9, 20], own) for own in (9, 20, 30)], [4, 4, 3])
+
     def test_lookup_without_the_worker_decides_nothing(self) -> None:
         self.assertIsNone(share_of(4, [1, 2], 3))
 

@@ -304,6 +304,10 @@ test("a loss pauses, and a second grant ends the first hold", () => {
   assert.deepEqual(calls, ["start 0", "release c", "stop 0", "release a", "start 0"]);
 });
 
+test("the oldest members get the remainder", () => {
+  assert.deepEqual([9n, 20n, 30n].map((own) => shareOf(11, [30n, 9n, 20n], own)), [4, 4, 3]);
+});
+
 test("a lookup without the worker decides nothing", () => {
   assert.equal(shareOf(4, [1n, 2n], 3n), undefined);
 });
