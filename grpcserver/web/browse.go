@@ -38,6 +38,7 @@ type overviewOut struct {
 	ClusterID string         `json:"cluster_id" doc:"Cluster ID in hexadecimal."`
 	Caller    string         `json:"caller,omitempty" doc:"Name under which the caller is authenticated."`
 	Members   []memberInfo   `json:"members" doc:"The cluster's members, as the leader sees them."`
+	Features  []string       `json:"features" doc:"Optional features, as in the status."`
 	May       permittedNames `json:"may" doc:"The names for which the caller has each permission. A final * makes a name a prefix."`
 	Counts    readableCounts `json:"counts" doc:"Totals of what the caller may read."`
 	Contended []lockInfo     `json:"contended" doc:"Locks with waiters, longest wait first. Each lists its first three holders and waiters."`
@@ -99,6 +100,7 @@ func (h *Handler) overview(c *call, in *overviewIn) (*overviewOut, error) {
 	}
 	out := overviewOf(a)
 	out.ClusterID, out.Caller, out.Members = status.ClusterID, status.Caller, members.Members
+	out.Features = status.Features
 	if in.Deadlock {
 		out.Deadlock = h.deadlockFor(c, a)
 	}

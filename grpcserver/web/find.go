@@ -88,7 +88,7 @@ func (h *Handler) locks(c *call, in *locksIn) (*locksOut, error) {
 		if err != nil {
 			return 0, false, err
 		}
-		out.Next = ""
+		out.Next, out.Now = "", h.now()
 		for i, l := range a.GetLocks() {
 			list.After = l.GetLock()
 			if !in.fits(l) {

@@ -130,6 +130,7 @@ func secs(from, to uint64) float64 { return float64(to-min(from, to)) / 1e9 }
 type locksOut struct {
 	Locks []lockInfo `json:"locks" doc:"Locks that are held, have waiters or are in a lock-delay, in order of name."`
 	Next  string     `json:"next,omitempty" doc:"Present if there are more results. Pass it as after to get the next page."`
+	Now   string     `json:"now" doc:"Current time by the leader's clock, in RFC 3339."`
 }
 
 func (h *Handler) lock(c *call, _ *empty) (*lockInfo, error) {

@@ -85,7 +85,7 @@ const pageSlots = 16_000
 
 type poolsIn struct {
 	pageIn
-	Find string `json:"find" doc:"Return only pools with this text in their name, or with a slot that matches it as a selector, or that has each of its words in its name or attributes."`
+	Find string `json:"find" doc:"Return only pools with this text in their name, or with a slot that matches it as a selector, or that has each of its words in its name or attributes. Beside other words, a number must be whole."`
 }
 
 func (h *Handler) pools(c *call, in *poolsIn) (*poolsOut, error) {

@@ -28,15 +28,39 @@ func (s slotSearch) finds(r *dlmv1.SlotRange) bool {
 	if s.selector != "" && s.selector.Matches(slot) {
 		return true
 	}
-	return !slices.ContainsFunc(s.words, func(word string) bool { return !hasWord(slot, word) })
+	return !slices.ContainsFunc(s.words, func(word string) bool { return !s.hasWord(slot, word) })
 }
 
-// hasWord takes only a whole key, because a part of one would find nearly every slot.
-func hasWord(slot inventory.Slot, word string) bool {
+// hasWord takes only a whole key, because a part of one would find nearly every slot. Beside other
+// words a number must be whole too, or "android 13" would find the Android 12 in "galaxy-131".
+func (s slotSearch) hasWord(slot inventory.Slot, word string) bool {
+	has := contains
+	if len(s.words) > 1 && strings.Trim(word, digits) == "" {
+		has = containsNumber
+	}
 	for key, value := range slot.Attributes.All() {
-		if key == word || contains(value, word) {
+		if key == word || has(value, word) {
 			return true
 		}
 	}
-	return contains(slot.Name, word)
+	return has(slot.Name, word)
 }
+
+const digits = "0123456789"
+
+// containsNumber finds 13 in "rack13" and "13.1", but not in "131", "17.13" or "13f".
+func containsNumber(text, number string) bool {
+	text = " " + strings.ToLower(text) + " "
+	for i := 1; i+len(number) < len(text); i++ {
+		if !strings.HasPrefix(text[i:], number) {
+			continue
+		}
+		before, after := text[i-1], text[i+len(number)]
+		if before != '.' && !isDigit(before) && !isDigit(after) && (after < 'a' || after > 'z') {
+			return true
+		}
+	}
+	return false
+}
+
+func isDigit(b byte) bool { return '0' <= b && b <= '9' }

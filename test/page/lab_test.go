@@ -56,7 +56,7 @@ func (c *cluster) disable(why string, names ...string) {
 	c.post("pools/disable", "phones", fields{"names": names, "why": why, "by": "ops"})
 }
 
-// wantReasons compares how many slots are disabled for each reason.
+// wantReasons compares how many slots have each list of reasons.
 func (c *cluster) wantReasons(want map[string]int) {
 	c.t.Helper()
 	pool, err := c.client.GetPool(c.t.Context(), "phones")
@@ -161,9 +161,9 @@ func TestDrainOfARack(t *testing.T) {
 	c.jobs("phones", fields{"selector": "name=iphone-15-011"}, "rerun")
 	b := open(t, c.url+"#pool/phones?select=host=rack3")
 	b.hasRows(25)
-	b.press(".filter", "Disable 24 slots")
-	b.sees("#confirm", "Disable 24 slots", "iphone-13-019", "Held", "iphone-15-011", "Already disabled", "moto-g-003",
-		"builds/8811", "too few matches", "rerun", "175 slots")
+	b.press(".filter", "Disable 25 slots")
+	b.sees("#confirm", "Disable 25 slots", "Held", "iphone-15-011", "Free", "23 slots", "Already disabled", "moto-g-003",
+		"175 slots", "added to those of moto-g-003", "too few matches", "rerun", "builds/8811")
 	b.Type("new hub")
 	b.review("drain")
 
@@ -172,33 +172,53 @@ func TestDrainOfARack(t *testing.T) {
 	c.applyLab(204)
 	b.hasRows(26)
 	b.lacks("#confirm", "pixel-7-203")
-	b.confirm("Disable 24 slots")
-	b.sees("#said", "23 slots are disabled", "left alone: iphone-13-019")
+	b.confirm("Disable 25 slots")
+	b.sees("#said", "25 slots are disabled")
 	b.sees(".filter", "0 held", "1 free", "1 draining", "24 disabled")
 	b.expect(`document.activeElement.id === "disable-shown"`)
-	c.wantReasons(map[string]int{"new hub": 23, "no signal": 1, "swollen battery": 1})
+
+	// A device is found broken during the drain.
+	b.press(`[data-key="ipad-10-027"]`, "Add reason")
+	b.Type("no signal")
+	b.confirm("added to those of ipad-10-027")
+	b.sees(`[data-key="ipad-10-027"]`, "new hub", "no signal")
+	c.wantReasons(map[string]int{"new hub": 22, "new hub; no signal": 1, "no signal; new hub": 1, "swollen battery; new hub": 1})
+	b.review("reasons")
 
 	b.press(".filter", "Enable 25 slots")
-	b.sees("#confirm", "different reasons", "new hub", "23 slots", "no signal", "iphone-13-019", "swollen battery", "moto-g-003")
+	b.sees("#confirm", "Choose the reasons", "new hub", "25 slots", "no signal", "2 slots", "swollen battery", "moto-g-003")
+	b.expect(`document.activeElement.parentElement.textContent === "new hub"`)
 	b.ClickOn("#do")
 	b.sees("#confirm [role=alert]", "Choose at least one")
 	b.tick("new hub")
-	b.tick("ipad-10-027")
-	b.sees("#effect", "22 slots", "Still disabled", "ipad-10-027", "iphone-13-019", "moto-g-003")
+	b.lacks("#confirm", "Choose at least one")
+	b.ClickOn("#confirm summary")
+	b.tick("pixel-6-043")
+	b.sees("#effect", "21 slots", "Still disabled", "ipad-10-027", "iphone-13-019", "moto-g-003", "pixel-6-043")
 	b.review("return")
 	c.disable("cracked screen", "pixel-7-035")
 	b.confirm()
-	b.sees("#said", "21 slots are enabled", "left alone: pixel-7-035")
-	c.wantReasons(map[string]int{"new hub": 1, "no signal": 1, "swollen battery": 1, "cracked screen": 1})
+	b.sees("#said", "20 slots are enabled", "another reason: ipad-10-027, iphone-13-019, moto-g-003, pixel-7-035.", "Dismiss")
+	c.wantReasons(map[string]int{"new hub": 1, "no signal": 2, "swollen battery": 1, "cracked screen": 1})
+	b.review("returned")
+	b.press("#said", "Dismiss")
+	b.lacks("#said", "enabled")
 
-	// If nothing is left to change, nothing is sent: an empty list would mean slot 0.
-	b.visit("pool/phones?select=name=pixel-6-001")
-	b.press(".filter", "Disable 1 slot")
-	c.disable("dropped", "pixel-6-001")
-	b.Type("late")
-	b.Key("Enter")
-	b.sees("#confirm [role=alert]", "Nothing was disabled", "pixel-6-001")
-	c.wantReasons(map[string]int{"new hub": 1, "no signal": 1, "swollen battery": 1, "cracked screen": 1, "dropped": 1})
+	b.visit("overview")
+	b.sees("#attention", "Disabled slots", "no signal (2)")
+	b.visit("pool/phones?state=disabled")
+	b.press(".filter", "Enable 5 slots")
+	b.tick("All of these")
+	b.confirm("Jobs can get 5 slots")
+	c.wantReasons(map[string]int{})
+
+	// An empty list would mean slot 0.
+	b.visit("pool/phones?select=host=rack1")
+	b.press(".filter", "Disable 26 slots")
+	b.tick("Free")
+	b.ClickOn("#do")
+	b.sees("#confirm [role=alert]", "Choose at least one slot")
+	c.wantReasons(map[string]int{})
 }
 
 func TestThousandSlots(t *testing.T) {
@@ -259,6 +279,7 @@ func TestSearchForSlots(t *testing.T) {
 		"ios":           {"1 held", "83 free", "ipad-10-006", "Show all 84"},
 		"os=ios":        {"83 free", "Show all 84"},
 		"RACK3":         {"25 free", "Show all 25"},
+		"galaxy+100":    {"galaxy-s21-100", "Show it"},
 		"iphone+rack3":  {"Show all 8"},
 		"version>=17.6": {"iphone-15-011", "Show all 28"},
 		"iphone-15-004": {"1 held", "Show it"},
@@ -268,9 +289,12 @@ func TestSearchForSlots(t *testing.T) {
 			b.sees(`[data-key="Slots of phones"]`, texts...)
 		}
 	}
-	b.visit("locks?find=os=windows")
-	b.sees("#content", "No matches")
-	b.lacks("#content", "phones")
+	for _, find := range []string{"os=windows", "galaxy+13"} { // although there is a galaxy-s21-135
+		b.visit("locks?find=" + find)
+		b.sees("#content", "No matches")
+		b.lacks("#content", "phones")
+		b.visit("pools")
+	}
 	b.visit("locks?find=iphone")
 	b.sees("#elsewhere", "Show all 56")
 	b.review("found-slots")
@@ -298,13 +322,13 @@ func TestShortage(t *testing.T) {
 	b.review("shortage")
 
 	b.press("#attention", "tablet-1")
-	b.sees("#parts", "Blocked by", "1 more slot with model=ipad-10", "ipad-10-006", "25 more")
+	b.sees("#parts", "Blocked by", "1 more slot with model=ipad-10", "ipad-10-006", "25 more", "Reason: the job exited with 99")
 	b.lacks("#parts", "evoke")
 	b.press("#parts", "model=ipad-10")
 	b.hasRows(28)
 	b.sees("#parts", "The pool is blocked", "model=ipad-10", "ipad-10-006")
 	b.press(".filter", "Enable 28 slots")
-	b.confirm("the job exited with 99", "ipad-10-195")
+	b.confirm("the job exited with 99", "28 slots")
 	b.sees(".filter", "2 held", "26 free")
 	b.visit("overview")
 	b.sees("#attention", "All is well")
@@ -337,6 +361,7 @@ func TestLabOfATeam(t *testing.T) {
 	b.press(".filter", "Disable 8 slots")
 	b.confirm()
 	c.wantReasons(map[string]int{"no signal": 1, "": 8})
+	b.sees(".inventory tbody", "disabled by keeper", "without a reason")
 }
 
 // TestSelectorCases runs the table that all implementations of selectors share.

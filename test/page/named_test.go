@@ -29,10 +29,10 @@ func TestNamedPool(t *testing.T) {
 	}
 	run("name=iphone-3", fields{"exit_status": 0, "clean": true})
 	run("os=", fields{"exit_status": 99, "disable": true, "why": "no signal"})
-	c.jobs("phones", fields{"selector": "os=android", "weight": 2}, "ui-tests")
+	c.jobs("phones", fields{"selector": "rack=berlin-0,os=android,name!=pixel-4", "weight": 2}, "ui-tests")
 	c.jobs("phones", fields{"selector": "os=android,rack=berlin-0", "weight": 3}, "whole-rack")
 	c.jobs("phones", fields{"selector": "name=pixel-4"}, "rerun")
-	c.jobs("phones", fields{"selector": "os=ios"}, "smoke")
+	c.jobs("phones", fields{"selector": "name=iphone-1"}, "smoke")
 
 	b := open(t, c.url+"#pools?find=iphone-3")
 	b.sees("#rows", "3 held, 4 free, 1 disabled", "8")
@@ -51,7 +51,7 @@ func TestNamedPool(t *testing.T) {
 	b.sees("#parts", "the claim of the earlier waiter whole-rack", "1 slot with name=pixel-4")
 	b.visit("pool/phones")
 	b.press(`[data-key="pixel-0"]`, "Disable")
-	b.confirm("pixel-0", "ui-tests", "No waiter is rejected")
+	b.confirm("pixel-0", "No waiter is rejected", "ui-tests")
 	b.sees(`[data-key="pixel-4"]`, "held", "rerun")
 	b.sees("#parts", "matching slots that are out of service")
 	b.press(`[data-key="pixel-0"]`, "Enable")

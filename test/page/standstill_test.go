@@ -98,7 +98,7 @@ func TestDoubtfulDeadlock(t *testing.T) {
 	b.sees("#attention", "Possible deadlock", "the labels do not show")
 	b.hasVerdict("blue")
 	b.lacks("#attention", "no fault", "amber", "Revoke")
-	b.Screenshot("doubt")
+	b.review("doubt") // its steps have long labels and no buttons
 }
 
 func TestPossibleDeadlockAfterALoss(t *testing.T) {
@@ -140,13 +140,13 @@ func TestBlockedPool(t *testing.T) {
 		c.post("pools/enable", "gpus", fields{"slot": slot})
 	}
 	b := open(t, c.url)
-	b.sees("#attention", "1 blocked pool", "Blocked pools", "gpus", "3 free", "1 more slot", "Enable or add slots")
+	b.sees("#attention", "1 blocked pool", "Blocked pools", "gpus", "3 free", "1 more slot", "driver update", "Enable or add slots")
 	b.hasVerdict("amber")
 	b.review("blocked")
 	b.visit("pools")
 	b.sees("#rows", "gpus", "blocked")
 	b.visit("pool/gpus")
-	b.sees("#parts", "The pool is blocked", "train")
+	b.sees("#parts", "The pool is blocked", "Reason: driver update", "blocked by", "Reason: driver update", "train")
 	b.Screenshot("blocked-pool")
 	c.post("pools/enable", "gpus", fields{"slot": 3})
 	b.visit("overview")

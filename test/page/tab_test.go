@@ -12,6 +12,9 @@ import (
 // The part of a 1366 x 768 screen that a browser leaves to the page.
 const laptopWidth, laptopHeight = 1366, 650
 
+// The same for a phone.
+const phoneWidth, phoneHeight = 400, 700
+
 // tab is the page in a browser. The test fails on a script error, on a violation of the content
 // security policy, and on a request to another host.
 type tab struct{ *browser.Browser }
@@ -102,6 +105,14 @@ func (b tab) confirm(texts ...string) {
 	b.Until(`!document.querySelector("#confirm").open`)
 }
 
+// inView checks that an element lies within the window, and that nothing covers its top or its bottom.
+func (b tab) inView(selector string) {
+	b.T.Helper()
+	b.expect(fmt.Sprintf(`(e => (r => [r.top + 2, r.bottom - 2].every(y =>
+		e.contains(document.elementFromPoint(r.left + r.width / 2, y))))(e.getBoundingClientRect()))(
+		document.querySelector(%q))`, selector))
+}
+
 func (b tab) signIn(token string) {
 	b.T.Helper()
 	b.Until(`document.activeElement.id === "token"`)
@@ -122,9 +133,9 @@ func (b tab) review(name string) {
 		width, height int
 		rules         string
 	}{
-		{"light", "light", laptopWidth, 860, "undefined"},
-		{"dark", "dark", laptopWidth, 860, `["color-contrast", "link-in-text-block"]`}, // only colors differ
-		{"phone", "light", 400, 860, "undefined"},
+		{"light", "light", 1280, 800, "undefined"},
+		{"dark", "dark", 1280, 800, `["color-contrast", "link-in-text-block"]`}, // only colors differ
+		{"phone", "light", phoneWidth, phoneHeight, "undefined"},
 	} {
 		b.Window(look.width, look.height, look.theme)
 		b.Screenshot(name + "-" + look.name)
@@ -135,7 +146,7 @@ func (b tab) review(name string) {
 		for _, finding := range findings {
 			b.T.Errorf("%s, %s: %s", name, look.name, finding)
 		}
-		b.expect(`[...document.querySelectorAll("html, #sheet, .card")].every(e => e.scrollWidth <= e.clientWidth)`)
+		b.expect(`[...document.querySelectorAll("html, #sheet, .card, .middle")].every(e => e.scrollWidth <= e.clientWidth)`)
 	}
 	b.expect(`!/undefined|NaN|null|\[object/.test(document.body.innerText)`)
 	b.Window(laptopWidth, laptopHeight, "light")

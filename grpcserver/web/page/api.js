@@ -25,6 +25,12 @@ try {
 /** From the latest response that had it, even a refusal. */
 export let clusterID = "";
 
+/** @type {string[]} From the latest overview. A cluster never loses one. */
+let features = [];
+
+/** @param {string} name */
+export const hasFeature = (name) => features.includes(name);
+
 export const hasToken = () => token !== "";
 
 /** @param {string} text is empty to sign out */
@@ -97,6 +103,7 @@ async function request(path, query, body) {
   }
   clusterID = response.headers.get("Dlm-Cluster-Id") ?? clusterID;
   const answer = parse(text);
+  features = answer.features ?? features;
   if (response.ok) return answer;
   const older = answer.reason === "no_such_path";
   throw new Failure(older ? "The leader runs another version, so reload this page" : answer.message, response.status);
@@ -109,7 +116,11 @@ export const get = (path, query = {}) => request(path, query);
  * Sends a change. The name of its lock or pool is in the query, where no browser or proxy rewrites it.
  * @type {(path: string, name: string, body: Fields) => Promise<{rejected_waiters?: number}>}
  */
-export const post = (path, name, body) => request(path, { name }, body);
+export const post = (path, name, body) =>
+  request(path, { name }, body).catch((error) => {
+    const { status, message } = asFailure(error);
+    throw status ? error : new Failure(`${message}. The change may or may not have been made.`);
+  });
 
 /** @param {unknown} error */
 export const asFailure = (error) => (error instanceof Failure ? error : new Failure(String(error)));
@@ -119,10 +130,10 @@ export const asFailure = (error) => (error instanceof Failure ? error : new Fail
  * @type {(name: string) => Promise<LockState>}
  */
 export async function getLock(name) {
-  const { locks } = await get("locks", { readable: true, prefix: name, limit: 1, parties: 1000 });
+  const { locks, now } = await get("locks", { readable: true, prefix: name, limit: 1, parties: 1000 });
   const lock = locks.find((l) => l.lock === name);
-  if (lock && !lock.pool) return lock;
-  return { lock: name, holders: [], waiters: [], ...lock, pool: await getPool(name) };
+  if (lock && !lock.pool) return { ...lock, now };
+  return { lock: name, holders: [], waiters: [], ...lock, now, pool: await getPool(name) };
 }
 
 /** @param {string} name */

@@ -18,10 +18,10 @@ export function sorted(items, columns, sort) {
   if (!order) return items;
   const sign = sort.startsWith("-") ? -1 : 1;
   const { compare } = new Intl.Collator(undefined, { numeric: true });
-  return [...items].sort((a, b) => {
-    const [x, y] = [order(a), order(b)];
-    return sign * (typeof x === "number" ? x - Number(y) : compare(x, String(y)));
-  });
+  return items
+    .map((item) => ({ item, key: order(item) }))
+    .sort(({ key: x }, { key: y }) => sign * (typeof x === "number" ? x - Number(y) : compare(x, String(y))))
+    .map(({ item }) => item);
 }
 
 /**

@@ -1,44 +1,52 @@
-// A dialog's list of slots, from which the user chooses.
+// A dialog's list of slots, from which the user chooses. A slot may be in several groups.
 
 import { el } from "./dom.js";
 import { count } from "./format.js";
 import { plain } from "./links.js";
-import { muted } from "./widgets.js";
 
-/** @param {NamedSlot} slot */
-const fieldName = (slot) => `slot-${slot.number}`;
+/** @typedef {{number: number, name: string}} Item */
 
-/** @type {<T extends NamedSlot>(slots: T[], values: Record<string, string>) => T[]} */
-export const checkedSlots = (slots, values) => slots.filter((slot) => values[fieldName(slot)]);
+/** A longer list starts with its groups folded, so that all their titles are in view. */
+const mostUnfolded = 8;
+
+/** @type {(group: number, slot: Item) => string} */
+const fieldName = (group, slot) => `slot-${group}-${slot.number}`;
+
+/**
+ * Lists the checked slots of each group.
+ * @type {<T extends Item>(groups: {slots: T[]}[], values: Record<string, string>) => T[][]}
+ */
+export const checkedSlots = (groups, values) =>
+  groups.map(({ slots }, i) => slots.filter((slot) => values[fieldName(i, slot)]));
 
 /** @type {(within: Element, selector: string) => HTMLInputElement[]} */
 const boxes = (within, selector) => [...within.querySelectorAll(selector)].filter((e) => e instanceof HTMLInputElement);
 
 /** @type {(box: HTMLInputElement) => HTMLInputElement[]} */
-const membersOf = (box) => boxes(box.closest("[role=group]") ?? box, "[name]");
+const membersOf = (box) => boxes(box.closest("[role=group], .checklist") ?? box, "[name]");
 
 /**
- * Lists the slots in groups. A box without a name stands for all slots of its group.
- * @type {(groups: {title: Content, slots: NamedSlot[]}[], checked: boolean) => Content}
+ * Lists the slots in groups. A box without a name stands for all slots of its group, or of the list.
+ * @type {(groups: {title: Content, slots: Item[]}[], checked: boolean) => Content}
  */
 export function checklist(groups, checked) {
   /** @type {(name: string, ...text: Content[]) => Content} */
   const box = (name, ...text) =>
     el("label", {}, el("input", { type: "checkbox", name, checked }), el("span", {}, text));
-  /** @type {(id: string, title: Content, n: number, content: Content) => HTMLElement} */
-  const group = (id, title, n, content) =>
-    el(
-      "div",
-      { role: "group", "aria-labelledby": id },
-      box("", el("b", { id }, title), muted(` ${count(n, "slot")}`)),
-      content,
-    );
+  const open = groups.flatMap(({ slots }) => slots).length <= mostUnfolded;
   const parts = groups.map(({ title, slots }, i) => {
-    const names = slots.map((slot) => box(fieldName(slot), plain(slot.name)));
-    return group(`group-${i}`, title, slots.length, el("div.names", {}, names));
+    const head = el("b", { id: `group-${i}` }, title);
+    const names = slots.map((slot) => box(fieldName(i, slot), plain(slot.name)));
+    const members = el("details", { open }, el("summary", {}, count(slots.length, "slot")), el("div.names", {}, names));
+    return el(
+      "div",
+      { role: "group", "aria-labelledby": head.id },
+      slots.length > 1
+        ? [box("", head), members]
+        : [box(fieldName(i, slots[0]), head), el("span.muted", {}, plain(slots[0].name))],
+    );
   });
-  const total = groups.flatMap(({ slots }) => slots).length;
-  const list = el("div.checklist", {}, parts.length > 1 ? group("all-groups", "All", total, parts) : parts);
+  const list = el("div.checklist", {}, parts, parts.length > 2 && box("", "All of these"));
   list.oninput = ({ target }) => {
     const heads = boxes(list, "input:not([name])");
     const used = heads.find((head) => head === target);

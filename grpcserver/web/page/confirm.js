@@ -1,7 +1,7 @@
 // Asks before a change, sends it, and reports the result.
 
 import { asFailure } from "./api.js";
-import { byId, el, update } from "./dom.js";
+import { byId, el, rememberFocus, update } from "./dom.js";
 import { labelOf, plain, principal } from "./links.js";
 import { muted } from "./widgets.js";
 
@@ -9,6 +9,9 @@ const dialog = byId("confirm", HTMLDialogElement);
 const messageMs = 8000;
 let messageTimer = 0;
 let userName = "";
+let restoreFocus = () => {};
+
+dialog.onclose = () => restoreFocus(); // a refresh may have removed the button that opened it
 
 /** Fires "change" after each attempt. */
 export const changes = new EventTarget();
@@ -27,14 +30,15 @@ export const nameField = () => field("Your name, for the server's log", "by", { 
 export const named = (client) => [el("b", {}, plain(labelOf(client))), principal(client)];
 
 /**
- * Lists who or what is affected. It is empty without items.
- * @type {(intro: Content, items: Content[], unlisted?: boolean) => Content}
+ * Lists and counts who or what is affected. It is empty without items.
+ * @type {(intro: string, items: Content[], unlisted?: boolean) => Content}
  */
 export function affected(intro, items, unlisted = false) {
   const lines = [...items, unlisted && muted("and others that are not listed")].map(
     (item) => item && el("li", {}, item),
   );
-  return items.length > 0 && [el("p", {}, intro), el("ul", { tabindex: "0" }, lines)];
+  const total = items.length > 1 && ` (${unlisted ? "over " : ""}${items.length.toLocaleString()})`;
+  return items.length > 0 && [el("p", {}, intro, total, ":"), el("ul", { tabindex: "0" }, lines)];
 }
 
 export function dismiss() {
@@ -49,52 +53,66 @@ export function dismiss() {
 export function confirmAction(action) {
   const problem = el("p.notice.red", { role: "alert" });
   const submit = el(action.dangerous ? "button.danger" : "button.primary", { id: "do" }, action.verb);
+  const effect = el("div", { id: "effect", "aria-live": "polite" });
+  const fields = el("div.fields", {}, action.fields);
+  const cancel = el("button", { id: "cancel", type: "button", onclick: dismiss }, "Cancel");
+  // Only the middle scrolls, so that the title, an error and the buttons are always in view.
   const form = /** @type {HTMLFormElement} */ (
     el(
       "form",
       {},
       el("h2", { id: "whom" }, action.title),
-      action.choices,
-      el("div", { id: "effect", "aria-live": "polite" }),
-      action.fields,
-      problem,
-      el("div.buttons", {}, el("button", { id: "cancel", type: "button", onclick: dismiss }, "Cancel"), submit),
+      el("div.middle", {}, action.choices ? [action.choices, fields, effect] : [effect, fields]),
+      el("div.bottom", {}, problem, el("div.buttons", {}, cancel, submit)),
     )
   );
   const values = () => Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)]));
   const drawEffect = () => update("effect", action.effect(values()));
-  form.oninput = drawEffect;
+  form.oninput = () => {
+    problem.textContent = "";
+    drawEffect();
+  };
   form.onsubmit = async (event) => {
     event.preventDefault();
+    if (submit.ariaDisabled) return;
+    submit.ariaDisabled = "true"; // a disabled button would lose the focus
     userName = values().by ?? userName;
-    submit.toggleAttribute("disabled", true);
+    problem.textContent = "";
     const shown = () => form.isConnected && dialog.open; // the user may leave before the response
     try {
       const result = await action.run(values());
-      if (typeof result === "string") {
+      if (typeof result === "string" || "message" in result) {
         if (shown()) dismiss();
-        say(result);
+        say(typeof result === "string" ? { message: result } : result);
       } else if (shown()) confirmAction(result);
     } catch (error) {
-      const { status, message } = asFailure(error);
-      problem.textContent = status ? message : `${message}. The change may or may not have been made.`;
-      if (!shown()) say(problem.textContent);
+      problem.textContent = asFailure(error).message;
+      if (!shown()) say({ message: problem.textContent, lasting: true });
     }
-    submit.toggleAttribute("disabled", false);
+    submit.ariaDisabled = null;
     changes.dispatchEvent(new Event("change"));
   };
-  update("said");
+  clearMessage();
+  if (!dialog.open) restoreFocus = rememberFocus();
   dialog.replaceChildren(form);
   drawEffect();
   if (!dialog.open) dialog.showModal();
-  const first = [...form.querySelectorAll("input")].find((input) => !input.closest(".checklist"));
+  const inputs = [...form.querySelectorAll("input")];
+  const mustChoose = action.choices && !inputs.some((input) => input.checked);
+  const first = inputs.find((input) => mustChoose || fields.contains(input));
   first?.focus();
   first?.select();
 }
 
-/** @param {string} message */
-function say(message) {
-  update("said", message);
+export function clearMessage() {
   clearTimeout(messageTimer);
-  messageTimer = setTimeout(() => update("said"), messageMs);
+  update("said");
+}
+
+/** @param {Outcome} outcome */
+function say({ message, lasting }) {
+  clearMessage();
+  const close = lasting && el("button", { onclick: clearMessage }, "Dismiss");
+  update("said", el("span", { tabindex: lasting && "0" }, message.trim()), close);
+  if (!lasting) messageTimer = setTimeout(clearMessage, messageMs);
 }

@@ -50,7 +50,31 @@ export function el(selector, attributes = {}, ...content) {
  * @param {Content[]} content
  */
 export function update(id, ...content) {
-  mergeChildren(byId(id, HTMLElement), nodesOf(content));
+  const element = byId(id, HTMLElement);
+  const restoreFocus = element.contains(document.activeElement) ? rememberFocus() : undefined;
+  mergeChildren(element, nodesOf(content));
+  restoreFocus?.();
+}
+
+const tabStop = ":is(a[href], button, input):not([tabindex='-1'])";
+
+/** Returns a function that moves the focus to the nearest control, if its element has been removed. */
+export function rememberFocus() {
+  const focused = document.activeElement;
+  /** @type {(Element | null)[]} */
+  const surroundings = [];
+  for (let element = focused; element?.closest("#sheet, main"); element = element.parentElement) {
+    surroundings.push(element);
+    if (!element.matches("main")) surroundings.push(element.nextElementSibling, element.previousElementSibling);
+  }
+  return () => {
+    if (focused?.isConnected || document.activeElement !== document.body) return;
+    for (const element of surroundings.filter((candidate) => candidate?.isConnected)) {
+      const control = element?.matches(tabStop) ? element : element?.querySelector(tabStop);
+      if (control instanceof HTMLElement) control.focus({ preventScroll: true });
+      if (document.activeElement === control) return;
+    }
+  };
 }
 
 /** @param {Node} node */

@@ -6,22 +6,26 @@ const intervalMs = 2000;
 const longestIntervalMs = 120_000;
 /** After this long without a response, the data counts as stale. */
 const patienceMs = 4000;
+/** The same for data that is already old, as in a tab that was hidden. It avoids a flash of the warning. */
+const graceMs = 200;
 
 /** @typedef {(tookMs: number) => number} Pace gives the pause after a costly request, in milliseconds */
 
-/** @template T */
+/** @template {object} T */
 export class Feed {
   /** @type {T | undefined} The last result. It outlasts a failure. */
   data;
   /** @type {import("./api.js").Failure | undefined} */
   failure;
   overdue = false;
+  /** The data was already old when the current request began. */
+  resumed = false;
   /** When data arrived. */
   updated = 0;
   /** The pause before the next request. */
   pauseMs = intervalMs;
 
-  /** @type {(() => Promise<T>) | undefined} */
+  /** @type {((previous?: T) => Promise<T>) | undefined} */
   #load;
   /** @type {Pace | undefined} */
   #pace;
@@ -39,7 +43,7 @@ export class Feed {
   }
 
   /**
-   * @param {() => Promise<T>} load
+   * @param {(previous?: T) => Promise<T>} load is called again at once if its result is unfinished
    * @param {Pace} [pace]
    */
   start(load, pace) {
@@ -60,11 +64,12 @@ export class Feed {
     if (!this.#load) return;
     const request = ++this.#request;
     const began = performance.now();
-    this.#after(patienceMs, () => {
+    this.resumed = this.data !== undefined && Date.now() - this.updated > this.pauseMs + patienceMs;
+    this.#after(this.resumed ? graceMs : patienceMs, () => {
       this.overdue = true;
       this.#changed();
     });
-    const [result] = await Promise.allSettled([this.#load()]);
+    const [result] = await Promise.allSettled([this.#load(this.data)]);
     if (request !== this.#request) return;
     this.overdue = false;
     if (result.status === "fulfilled") this.#succeed(result.value, performance.now() - began);
@@ -84,7 +89,8 @@ export class Feed {
     this.failure = undefined;
     this.updated = Date.now();
     const restMs = this.#pace?.(tookMs) ?? 0;
-    this.pauseMs = Math.min(Math.max(intervalMs, restMs), longestIntervalMs);
+    const unfinished = "unfinished" in data && data.unfinished;
+    this.pauseMs = unfinished ? 0 : Math.min(Math.max(intervalMs, restMs), longestIntervalMs);
   }
 
   /** @param {unknown} error */

@@ -46,11 +46,37 @@ export function moment(time, now) {
   return (new Date(time).toDateString() === new Date(now).toDateString() ? short : long).format(time);
 }
 
-/** @type {Intl.DateTimeFormat | undefined} It is slow to create, and a list has many dates. */
-let dateFormat;
+/**
+ * Returns by how many minutes the browser's zone is ahead of UTC.
+ * @param {number} time
+ */
+export const offsetAt = (time) => -Math.round(new Date(time).getTimezoneOffset());
 
-/** @param {string | number | undefined} time */
+/**
+ * Names the browser's zone by its offset, because abbreviations such as CST have several meanings.
+ * @param {number} time
+ */
+export function zoneAt(time) {
+  const offset = offsetAt(time);
+  if (offset === 0) return "UTC";
+  const [hours, minutes] = [Math.floor(Math.abs(offset) / 60), Math.abs(offset) % 60];
+  return `UTC${offset > 0 ? "+" : "-"}${hours}${minutes > 0 ? `:${String(minutes).padStart(2, "0")}` : ""}`;
+}
+
+/** @type {Intl.DateTimeFormat[] | undefined} They are slow to create, and a list has many dates. */
+let dateFormats;
+
+/**
+ * Writes a time with its zone, and with its year unless that is the current one.
+ * @param {string | number | undefined} time
+ */
 export function date(time) {
-  dateFormat ??= new Intl.DateTimeFormat(undefined, { ...day, ...second, timeZoneName: "short" });
-  return time ? dateFormat.format(new Date(time)) : "unknown";
+  if (!time) return "unknown";
+  dateFormats ??= [undefined, /** @type {const} */ ("numeric")].map(
+    (year) => new Intl.DateTimeFormat(undefined, { year, ...day, ...second }),
+  );
+  const [short, long] = dateFormats;
+  const instant = new Date(time);
+  const format = instant.getFullYear() === new Date().getFullYear() ? short : long;
+  return `${format.format(instant)} ${zoneAt(instant.getTime())}`;
 }

@@ -7,6 +7,8 @@ import { healthWarning } from "./health.js";
 import { lists } from "./lists.js";
 import { badge, notice } from "./widgets.js";
 
+/** @typedef {Pick<import("./feed.js").Feed<object>, "data" | "failure" | "overdue" | "resumed" | "updated">} FeedState */
+
 /** While this stays the same, the tabs stay where the user has scrolled them. */
 let tabLayout = "";
 
@@ -36,16 +38,18 @@ export function revealTab() {
   if (current instanceof HTMLElement) bar.scrollLeft = current.offsetLeft - bar.clientWidth / 2;
 }
 
-/** @type {(feeds: import("./feed.js").Feed<unknown>[], overview?: Overview) => void} */
+/** @type {(feeds: FeedState[], overview?: Overview) => void} */
 export function drawWarnings(feeds, overview) {
   const stale = feeds.find((feed) => feed.failure || feed.overdue);
   document.body.classList.toggle("stale", Boolean(stale));
   const cause = stale?.failure?.message ?? "The server is slow to respond, or the cluster has no leader";
+  const remedy =
+    stale?.resumed && !stale.failure ? "Refreshing." : `${cause[0].toUpperCase()}${cause.slice(1)}. Retrying.`;
   const effect = stale?.data ? `Stale data from ${date(stale.updated)}.` : "No data.";
   const health = overview && healthWarning(overview.members);
   update(
     "state",
-    stale && notice("amber", el("b", {}, effect), ` ${cause[0].toUpperCase()}${cause.slice(1)}. Retrying.`),
+    stale && notice("amber", el("b", {}, effect), ` ${remedy}`),
     health && notice("red", health, " ", el("a", { href: "#members" }, "Show members")),
   );
 }

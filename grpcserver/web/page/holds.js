@@ -41,6 +41,9 @@ export function failed(hold) {
   return Boolean(hold.exit_status) || hold.reason === "hold_limit" || hold.reason.endsWith("_revoked");
 }
 
+/** @param {EndedHold} hold */
+export const isLoss = ({ reason }) => !["released", "handed_over", "mode_changed", "session_closed"].includes(reason);
+
 /** @param {LockState} lock */
 export function modeOf(lock) {
   const mode = lock.holders.at(0)?.mode ?? "";

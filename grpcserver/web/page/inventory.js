@@ -1,10 +1,13 @@
 // The slots of a named pool, and the filters that choose among them.
 
 import { labelOf } from "./links.js";
+import { textsOf } from "./reasons.js";
 import { parseSelector } from "./selector.js";
 import { slotsOf, slotStates } from "./slots.js";
 
 /** @typedef {NamedSlot & import("./slots.js").Slot & {holder?: Holder}} Row */
+
+export const filterNames = ["find", "select", "state"];
 
 const { compare } = new Intl.Collator(undefined, { numeric: true });
 
@@ -27,6 +30,16 @@ export function rowsOf(pool, holds = []) {
 export const isHeld = ({ state }) => state === "held" || state === "draining";
 
 /**
+ * Beside other words, a number must be whole, or "android 13" would find the Android 12 in "galaxy-131".
+ * @type {(word: string, alone: boolean) => (text: string) => boolean}
+ */
+function finderOf(word, alone) {
+  if (alone || /\D/.test(word)) return (text) => text.includes(word);
+  const whole = new RegExp(`(^|[^0-9.])${word}($|[^0-9a-z])`);
+  return (text) => whole.test(text);
+}
+
+/**
  * Finds the slots that match the text as a selector, or that have each of its words. slotSearch in
  * slotsearch.go chooses pools by the same rule.
  * @type {(text: string, moreTexts?: (row: Row) => string[]) => (row: Row) => boolean}
@@ -34,15 +47,16 @@ export const isHeld = ({ state }) => state === "held" || state === "draining";
 export function searchFor(text, moreTexts = () => []) {
   const selector = parseSelector(text.trim());
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
+  const finders = words.map((word) => finderOf(word, words.length === 1));
   return (row) => {
     if (selector.matches(row)) return true;
     const texts = [row.name, ...Object.values(row.attributes), ...moreTexts(row)].join("\n").toLowerCase();
-    return words.every((word) => texts.includes(word) || Object.hasOwn(row.attributes, word));
+    return words.every((word, i) => finders[i](texts) || Object.hasOwn(row.attributes, word));
   };
 }
 
 /** @param {Row} row */
-const useOf = ({ holder, disabled }) => [holder ? labelOf(holder) : "", holder?.client ?? "", disabled?.why ?? ""];
+const useOf = ({ holder, disabled }) => [holder ? labelOf(holder) : "", holder?.client ?? "", ...textsOf(disabled)];
 
 /**
  * @typedef {object} Selection
@@ -50,6 +64,7 @@ const useOf = ({ holder, disabled }) => [holder ? labelOf(holder) : "", holder?.
  * @property {Row[]} matching the rows that pass the text and the selector, in any state
  * @property {Row[]} shown
  * @property {string[]} states the chosen states; without any, all are shown
+ * @property {boolean} filtered
  * @property {string} problem of the selector
  */
 
@@ -63,5 +78,5 @@ export function selectionOf(lock, pool, params) {
   const matching = all.filter(matches).filter(searchFor(params.get("find") ?? "", useOf));
   const states = slotStates.filter((state) => params.get("state")?.split(",").includes(state));
   const shown = matching.filter((row) => states.length === 0 || states.includes(row.state));
-  return { all, matching, shown, states, problem };
+  return { all, matching, shown, states, filtered: filterNames.some((name) => params.has(name)), problem };
 }

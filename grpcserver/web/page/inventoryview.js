@@ -5,11 +5,16 @@ import { sorted } from "./arrange.js";
 import { confirmAction } from "./confirm.js";
 import { el } from "./dom.js";
 import { count } from "./format.js";
+import { filterNames } from "./inventory.js";
+import { plain } from "./links.js";
 import { disableNamed, enableNamed } from "./namedactions.js";
-import { filterPool } from "./route.js";
+import { missOfSelector, missOfText } from "./nearmiss.js";
+import { revokeRowButton } from "./revoke.js";
+import { filterPool, historyAddress } from "./route.js";
+import { keepsSeveralReasons } from "./service.js";
 import { attributeColumns, layoutOf, nameColumn, stateColumn, timeColumns, useColumn } from "./slotcolumns.js";
 import { slotMeter, slotStates } from "./slots.js";
-import { cells, columnHead, empty, footnote, notice } from "./widgets.js";
+import { cells, columnHead, empty, footnote, handler, notice } from "./widgets.js";
 
 /** @typedef {import("./inventory.js").Row} Row */
 /** @typedef {import("./inventory.js").Selection} Selection */
@@ -21,12 +26,12 @@ import { cells, columnHead, empty, footnote, notice } from "./widgets.js";
  * @property {Selection} selection
  * @property {URLSearchParams} params
  * @property {boolean} editable
+ * @property {boolean} revocable
  * @property {number} now when the lock was read
  */
 
 /** A longer table makes typing slow, so it needs a click. */
 const firstRows = 250;
-const filterNames = ["find", "select", "state"];
 
 /** @type {(view: PoolView, changes: Record<string, string>) => void} */
 function setFilter({ lock }, changes) {
@@ -38,8 +43,7 @@ function setFilter({ lock }, changes) {
 
 /** @type {(view: PoolView, aside: Content) => Content} */
 export function inventoryCard(view, aside) {
-  const { all, shown, problem } = view.selection;
-  const filtered = filterNames.some((name) => view.params.has(name));
+  const { all, shown, filtered, problem } = view.selection;
   const extent = filtered
     ? `${shown.length.toLocaleString()} of ${all.length.toLocaleString()}`
     : all.length.toLocaleString();
@@ -54,9 +58,29 @@ export function inventoryCard(view, aside) {
       aside,
     ),
     el("div.filter", {}, filterFields(view), stateToggles(view, filtered), view.editable && bulkButtons(view)),
-    el("div", { id: "selector-problem", role: "status" }, problem && notice("amber", problem)),
+    el("div", { id: "selector-problem", role: "status" }, nearMisses(view)),
     shown.length > 0 ? slotTable(view) : !problem && empty("No slot passes this filter."),
   );
+}
+
+/** @param {PoolView} view */
+function nearMisses(view) {
+  const [select, find] = ["select", "find"].map((name) => view.params.get(name) ?? "");
+  /** @type {(miss: import("./nearmiss.js").NearMiss | undefined, use: (selector: string) => Record<string, string>) => Content} */
+  const explained = (miss, use) => {
+    const buttons = miss?.suggestions.map((selector) => [
+      " ",
+      el("button", { onclick: () => setFilter(view, use(selector)) }, "Use ", plain(selector)),
+    ]);
+    return miss && notice("amber", el("span", {}, miss.hint), buttons);
+  };
+  return [
+    explained(missOfSelector(select, view.selection.all), (selector) => ({ select: selector })),
+    explained(missOfText(find, view.selection.all), (selector) => ({
+      find: "",
+      select: select ? `${select},${selector}` : selector,
+    })),
+  ];
 }
 
 /** @param {PoolView} view */
@@ -107,12 +131,6 @@ function stateToggles(view, filtered) {
   );
 }
 
-/**
- * A button that has nothing to do stays focusable, because it may have the focus from its last use.
- * @type {(usable: boolean, onclick: () => void) => Record<string, string | (() => void)>}
- */
-const handler = (usable, onclick) => (usable ? { onclick } : { "aria-disabled": "true" });
-
 /** @param {PoolView} view */
 function bulkButtons({ lock, selection: { all, shown } }) {
   /** @type {(verb: string, n: number, action: () => Action) => Content} */
@@ -126,7 +144,7 @@ function bulkButtons({ lock, selection: { all, shown } }) {
   return el(
     "div.buttons.bulk",
     {},
-    button("Disable", shown.length - disabled, () => disableNamed(lock, shown, all)),
+    button("Disable", shown.length, () => disableNamed(lock, shown, all)),
     button("Enable", disabled, () => enableNamed(lock, shown)),
   );
 }
@@ -143,6 +161,13 @@ const buttonColumn = ({ lock, selection }) => ({
   },
 });
 
+/** @type {(view: PoolView, row: Row) => Content} */
+function addReasonButton({ lock, selection, editable }, row) {
+  if (!editable || !keepsSeveralReasons()) return "";
+  const onclick = () => confirmAction(disableNamed(lock, [row], selection.all));
+  return el("button.plain", { "aria-label": `Add reason to ${row.name}…`, onclick }, "Add reason…");
+}
+
 /** @param {PoolView} view */
 function slotTable(view) {
   const { params, selection } = view;
@@ -150,10 +175,13 @@ function slotTable(view) {
   /** @param {string} term */
   const narrow = (term) => setFilter(view, { select: [...new Set([...terms, term])].join() });
   const columns = [
-    nameColumn((row) => `#history?${new URLSearchParams({ find: row.name })}`, "Show its past holds"),
+    nameColumn((row) => historyAddress(view.lock.lock, row.name), "Show who had it, and when"),
     stateColumn,
     ...attributeColumns(selection.all, narrow),
-    useColumn,
+    useColumn(
+      (hold) => view.revocable && revokeRowButton(view.lock, hold),
+      (row) => addReasonButton(view, row),
+    ),
     ...timeColumns(view.now),
     ...(view.editable ? [buttonColumn(view)] : []),
   ];

@@ -2,10 +2,11 @@
 
 import { asFailure, Failure, get } from "./api.js";
 import { el } from "./dom.js";
-import { date, duration, lasted } from "./format.js";
+import { duration } from "./format.js";
 import { foundPoolLink, foundSlots } from "./foundslots.js";
 import { byName, downloadOf, memberName, problemOf, roleOf, silenceOf } from "./health.js";
-import { failed, heldBy, heldSlots, longestWait, modeOf, nextWaiter, waiterCount, whatIsRecorded } from "./holds.js";
+import { history, losses } from "./history.js";
+import { heldBy, longestWait, modeOf, nextWaiter, waiterCount } from "./holds.js";
 import { labelOf, linked, lockLink, plain, principal, who } from "./links.js";
 import { blockedBy } from "./obstacles.js";
 import { addressOf } from "./route.js";
@@ -180,49 +181,6 @@ const sessions = {
     optional(figure("Age", (s) => s.age_seconds, age)),
     optional(figure("Expires in", (s) => s.lease_seconds, duration)),
   ],
-};
-
-/** @type {(losses: boolean) => List<EndedHold>["load"]} */
-const loadHistory =
-  (losses) =>
-  async ({ find, limit }) => {
-    const page = await get("history", { readable: true, find, limit, losses });
-    return { items: page.history, more: Boolean(page.next) };
-  };
-
-/** @type {List<EndedHold>} */
-export const history = {
-  title: "History",
-  hint: "Search history by lock, slot, label or session",
-  empty: `No ended holds. ${whatIsRecorded}`,
-  load: loadHistory(false),
-  key: (h) => h.token,
-  name: (h) => h.lock,
-  warn: failed,
-  columns: [
-    lockColumn,
-    { title: "Held by", show: who, order: labelOf },
-    { title: "Ended", show: (h) => date(h.ended), order: (h) => Date.parse(h.ended ?? "") || 0, short: true },
-    figure("Held for", (h) => h.held_seconds, lasted),
-    optional({ title: "Held", show: heldSlots }),
-    optional({
-      title: "Exit status",
-      show: (h) => h.exit_status?.toString(),
-      order: (h) => h.exit_status ?? -1,
-      short: true,
-    }),
-    { title: "Reason", show: (h) => plain(h.explanation), order: (h) => h.reason },
-  ],
-};
-
-/** @type {List<EndedHold>} */
-const losses = {
-  ...history,
-  title: "Losses",
-  hint: "Search losses by lock, label or session",
-  empty: "No losses are on record.",
-  load: loadHistory(true),
-  warn: undefined,
 };
 
 /** @type {List<Member>} */

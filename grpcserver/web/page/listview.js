@@ -16,8 +16,9 @@ const mostRows = 1000;
 /** @type {Set<string>} The prefixes of the groups that the user has folded. */
 const folded = new Set();
 
-/** @param {URLSearchParams} params */
-export const queryOf = (params) => ({
+/** @type {(list: List<unknown>, params: URLSearchParams) => Query} */
+export const queryOf = (list, params) => ({
+  ...Object.fromEntries(list.settings?.map((name) => [name, params.get(name) ?? ""]) ?? []),
   find: params.get("find") ?? "",
   limit: Math.min(Math.max(parseInt(params.get("limit") ?? "") || firstRows, 1), mostRows),
   waiters: params.has("waiters"),
@@ -40,7 +41,12 @@ export function drawToolbar(list, { view, params }, feed, may) {
     view === "overview" ? el("h2", { id: "list-title" }, "Locks") : el("h1", { id: "list-title" }, list.title);
   update(
     "toolbar",
-    el("div.buttons", {}, title, feed.data && muted(extent(feed.data, params))),
+    el(
+      "div.buttons",
+      {},
+      title,
+      feed.data && !feed.data.unfinished && muted(feed.data.extent ?? extent(feed.data, params)),
+    ),
     el(
       "div.buttons",
       {},
@@ -48,8 +54,9 @@ export function drawToolbar(list, { view, params }, feed, may) {
         muted(`As of ${date(feed.updated)}`),
         el("button", { "data-key": "refresh", onclick: () => feed.refresh() }, "Refresh"),
       ],
+      feed.data?.controls?.(),
       view === "locks" && toggle("waiters", "With waiters"),
-      list.name && toggle("group", "Group by /"),
+      list.name && !params.has("lock") && toggle("group", "Group by /"),
       view === "pools" &&
         Boolean(may?.pools.length) &&
         actionButton("Define a pool…", () => definePool(may?.pools ?? [])),
@@ -65,8 +72,8 @@ function extent({ items, more }, params) {
   return arranged ? `Only the first ${rows} are sorted and grouped. There are more.` : `The first ${rows}`;
 }
 
-/** @type {(list: List<unknown>, params: URLSearchParams, rows?: Rows<unknown>) => void} */
-export function drawRows(list, params, rows) {
+/** @type {(list: List<unknown>, params: URLSearchParams, rows?: Rows<unknown>, may?: Permitted) => void} */
+export function drawRows(list, params, rows, may) {
   const sort = params.get("sort") ?? "";
   const items = sorted(rows?.items ?? [], list.columns, sort);
   const columns = usedColumns(list.columns, items);
@@ -74,16 +81,17 @@ export function drawRows(list, params, rows) {
   const row = (item) => el(list.warn?.(item) ? "tr.warn" : "tr", { "data-key": list.key(item) }, cells(columns, item));
   /** @type {(group: [string, unknown[]]) => Content} */
   const group = ([prefix, members]) => [
-    groupHead(prefix, members.length, columns.length, () => drawRows(list, params, rows)),
+    groupHead(prefix, members.length, columns.length, () => drawRows(list, params, rows, may)),
     !folded.has(prefix) && members.map(row),
   ];
   byId("list", HTMLTableElement).hidden = items.length === 0;
   update(
     "titles",
-    columns.map((column) => columnHead(column, sort, items[0], (next) => showList({ sort: next }))),
+    columns.map((column) => columnHead(column, sort, items[0], (next) => showList({ sort: next, from: "" }))),
   );
   update("rows", list.name && params.has("group") ? [...grouped(items, list.name)].map(group) : items.map(row));
-  update("rest", rows ? remainder(list, params, rows) : empty("Loading…"));
+  update("summary", may && rows?.summary?.(may));
+  update("rest", rows ? (rows.foot?.() ?? remainder(list, params, rows)) : empty("Loading…"));
   update("elsewhere", rows?.elsewhere?.());
 }
 
@@ -106,7 +114,7 @@ function groupHead(prefix, rows, columns, redraw) {
 
 /** @type {(list: List<unknown>, params: URLSearchParams, rows: Rows<unknown>) => Content} */
 function remainder(list, params, { items, more, partial, elsewhere }) {
-  const { find, limit, waiters } = queryOf(params);
+  const { find, limit, waiters } = queryOf(list, params);
   if (more && items.length === limit && limit < mostRows) {
     const onclick = () => showList({ limit: String(Math.min(limit + furtherRows, mostRows)) }, { replace: true });
     return footnote("There are more. ", el("button", { id: "more", onclick }, "Show more"));
@@ -115,5 +123,5 @@ function remainder(list, params, { items, more, partial, elsewhere }) {
   if (items.length > 0) return more && footnote("There are more. Narrow the search to find them.");
   if (more) return empty("No matches in the part that was searched.");
   if (elsewhere) return empty("No matches among the locks that are in use.");
-  return empty(find || waiters ? "No matches." : list.empty);
+  return empty(find || waiters ? (list.unfound ?? "No matches.") : list.empty);
 }

@@ -1,6 +1,6 @@
 // The view of a lock: its holders, its queue and its history.
 
-import { asFailure, Failure, get, getLock } from "./api.js";
+import { asFailure, Failure, getLock } from "./api.js";
 import { el } from "./dom.js";
 import { count, duration } from "./format.js";
 import {
@@ -20,29 +20,39 @@ import { labelOf, linked, plain, sessionLink, who } from "./links.js";
 import { blockedBy, howToUnblock, whyBlocked } from "./obstacles.js";
 import { covers } from "./permissions.js";
 import { poolButtons, slotCard } from "./poolview.js";
-import { revokeAllButton, revokeButton } from "./revoke.js";
+import { largestPage, readNewest } from "./records.js";
+import { revokeAllButton, revokeButton, revokeShownButton } from "./revoke.js";
 import { howToEndShortage, shortageLines } from "./shortages.js";
 import { sizeOf } from "./slots.js";
-import { mostBars, timeline, timelineLegend } from "./timeline.js";
+import { historyCard, mostBars } from "./timeline.js";
 import { age, badge, card, empty, facts, footnote, muted, notice, table } from "./widgets.js";
 
 /** A named pool's table has every holder. Its filter chooses those that are described in full. */
 const mostNamedHolders = 20;
 
+/** @typedef {import("./inventory.js").Selection} Selection */
 /** @typedef {{may: Permitted, asPool: boolean, params: URLSearchParams, now: number}} Context */
 
 /**
  * Shows holders and waiters even if the cluster cannot give the history.
- * @type {(name: string, asPool: boolean) => Promise<(may: Permitted, params: URLSearchParams) => Detail>}
+ * @type {(name: string) => () => Promise<(may: Permitted, route: import("./route.js").DetailRoute) => Detail>}
  */
-export async function loadLock(name, asPool) {
-  const [lock, past] = await Promise.all([
-    getLock(name),
-    get("history", { readable: true, lock: name, limit: mostBars }).catch(asFailure),
-  ]);
-  const now = Date.now();
-  return (may, params) =>
-    covers(may.read, name) ? lockView(lock, past, { may, asPool, params, now }) : unreadable(lock, may);
+export function lockLoader(name) {
+  /** @type {PastHolds | undefined} */
+  let known;
+  return async () => {
+    const lock = await getLock(name);
+    const now = Date.now();
+    const wanted = lock.pool?.named ? largestPage : mostBars; // a filter may leave few of them
+    const past = await readNewest({ lock: name }, known, wanted, ({ history }) => history.length >= wanted).catch(
+      asFailure,
+    );
+    if (!(past instanceof Failure)) known = past;
+    return (may, { kind, params }) =>
+      covers(may.read, name)
+        ? lockView(lock, past, { may, asPool: kind === "pool", params, now })
+        : unreadable(lock, may);
+  };
 }
 
 /** @type {(lock: LockState, may: Permitted) => Detail} */
@@ -58,18 +68,21 @@ function lockView(lock, past, context) {
   const mayRevoke = covers(may.revoke, lock.lock);
   const mayChange = covers(may.pools, lock.lock);
   const counted = asPool || Boolean(lock.pool ?? lock.permits);
-  const history = card(
-    "History",
-    timelineLegend(),
-    past instanceof Failure ? empty(past.message) : timeline(lock, past),
-  );
+  const selection = lock.pool?.named ? selectionOf(lock, lock.pool, context.params) : undefined;
+  const filtered = selection?.filtered ? selection : undefined;
+  const history = historyCard(lock, past, filtered?.shown);
+  const revoke = filtered
+    ? revokeShownButton(lock, holdersOf(lock, filtered))
+    : lock.holders.length > 1 && revokeAllButton(lock);
   return {
     title: [plain(lock.lock), " ", badge(kindOf(lock))],
-    actions: [mayChange && counted && poolButtons(lock), mayRevoke && lock.holders.length > 1 && revokeAllButton(lock)],
+    actions: [mayChange && counted && poolButtons(lock), mayRevoke && revoke],
     body: [
       asPool && !lock.pool && notice("", "No pool of this name is defined."),
       lock.pool?.blocked && blockedNotice(lock.pool),
-      lock.pool?.named ? namedCards(lock, lock.pool, history, context) : cards(lock, history, { mayChange, mayRevoke }),
+      lock.pool && selection
+        ? namedCards(lock, lock.pool, selection, history, context)
+        : cards(lock, history, { mayChange, mayRevoke }),
     ],
   };
 }
@@ -96,18 +109,21 @@ function cards(lock, history, { mayChange, mayRevoke }) {
   );
 }
 
+/** @type {(lock: LockState, selection: Selection) => Holder[]} */
+function holdersOf(lock, { shown }) {
+  const ofShown = new Set(shown.map((row) => row.holder));
+  return lock.holders.filter((hold) => ofShown.has(hold));
+}
+
 /**
  * Attributes and selectors need the full width. The table may be long, so buttons lead past it.
- * @type {(lock: LockState, pool: Pool, history: Content, context: Context) => Content}
+ * @type {(lock: LockState, pool: Pool, selection: Selection, history: Content, context: Context) => Content}
  */
-function namedCards(lock, pool, history, { may, params, now }) {
-  const selection = selectionOf(lock, pool, params);
-  const view = { lock, pool, selection, params, now, editable: covers(may.pools, lock.lock) };
+function namedCards(lock, pool, selection, history, { may, params, now }) {
+  const revocable = covers(may.revoke, lock.lock);
+  const view = { lock, pool, selection, params, now, revocable, editable: covers(may.pools, lock.lock) };
   const jumps = [jumpTo("Queue", waiterCount(lock)), jumpTo("Holders", holderCount(lock)), jumpTo("History", 0)];
-  const ofShown = new Set(selection.shown.map((row) => row.holder));
-  const holds = lock.holders
-    .filter((hold) => hold.mode === "exclusive" || ofShown.has(hold))
-    .slice(0, mostNamedHolders);
+  const holds = pool.exclusive ? lock.holders : holdersOf(lock, selection).slice(0, mostNamedHolders);
   const inShortage = lock.waiters.length > 0 && nextWaiter(lock).blocked_by?.obstacles.at(0)?.shortage;
   return el(
     "div.stack.named",
@@ -115,7 +131,7 @@ function namedCards(lock, pool, history, { may, params, now }) {
     !inShortage && obstacle(lock),
     inventoryCard(view, el("div.buttons", {}, jumps)),
     queue(lock),
-    el("div.columns.reversed", {}, holders(lock, covers(may.revoke, lock.lock), holds), history),
+    el("div.columns.reversed", {}, holders(lock, revocable, holds), history),
   );
 }
 

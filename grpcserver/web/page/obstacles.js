@@ -4,6 +4,7 @@ import { el } from "./dom.js";
 import { count, duration } from "./format.js";
 import { holderName, nextWaiter, wishOf } from "./holds.js";
 import { plain, who } from "./links.js";
+import { reasonsForWaiter } from "./reasons.js";
 import { addressOf } from "./route.js";
 import { disabledMatches, wantedSlots } from "./shortages.js";
 import { commaList, muted } from "./widgets.js";
@@ -44,7 +45,9 @@ function causes(obstacle, pool) {
     holders.length > 0 && commaList(holders.map(holderName), holders.length + unlisted_holders),
     delay_seconds > 0 && `a lock-delay after a lost hold, for another ${duration(delay_seconds)}`,
     missing_slots > 0 &&
-      (obstacle.shortage ? tooFewMatches(obstacle, obstacle.shortage) : tooFewSlots(missing_slots, pool)),
+      (obstacle.shortage
+        ? tooFewMatches(obstacle, obstacle.shortage)
+        : [tooFewSlots(missing_slots, pool), reasonsForWaiter(obstacle.disabled_reasons)]),
   ];
   return joined(parts, ", and by ");
 }
@@ -54,6 +57,7 @@ const tooFewMatches = ({ lock, missing_slots = 0 }, shortage) => [
   `matching slots that are out of service: it needs ${count(missing_slots, "more slot")}`,
   wantedSlots(lock, shortage),
   muted(" (disabled: ", disabledMatches(shortage), ")"),
+  reasonsForWaiter(shortage.reasons),
 ];
 
 /** @type {(missing: number, pool?: Pool) => string} */
@@ -64,8 +68,11 @@ function tooFewSlots(missing, pool) {
 }
 
 /** @param {Pool} pool which is blocked, and has no names */
-export const whyBlocked = ({ missing_slots = 0 }) =>
-  `The next waiter needs ${count(missing_slots, "more slot")} in service. Nobody passes it, so the free slots stay idle.`;
+export const whyBlocked = ({ missing_slots = 0, disabled_reasons }) => [
+  `The next waiter needs ${count(missing_slots, "more slot")} in service. Nobody passes it, so the free slots stay idle`,
+  reasonsForWaiter(disabled_reasons),
+  ".",
+];
 
 export const howToUnblock =
   "Enable or add slots, or stop that waiter. Before you enable a slot, check why it was disabled.";

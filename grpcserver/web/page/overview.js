@@ -8,8 +8,9 @@ import { longestWait, nextWaiter, skippedRun, waiterCount } from "./holds.js";
 import { lockLink, plain, who } from "./links.js";
 import { blockedBy, howToUnblock, whyBlocked } from "./obstacles.js";
 import { coversAll } from "./permissions.js";
+import { commonReasons } from "./reasons.js";
 import { addressOf } from "./route.js";
-import { howToEndShortage, reasonsOf, shortageLines, shortageText } from "./shortages.js";
+import { howToEndShortage, shortageLines, shortageText } from "./shortages.js";
 import { slotMeter, usageOf } from "./slots.js";
 import { age, badge, card, commaList, empty, footnote, muted } from "./widgets.js";
 
@@ -218,7 +219,7 @@ function disabledSlots({ pools_with_disabled: pools = [], counts }) {
       el("b", {}, count(pool.disabled.length, "slot")),
       held > 0 && muted(`, ${held} still held`),
     );
-    return entry(pool.pool, name, figure, reasonsOf(pool.disabled));
+    return entry(pool.pool, name, figure, commonReasons(pool.disabled));
   });
   const unlisted = pools.reduce((rest, pool) => rest - pool.disabled.length, counts.disabled_slots ?? 0);
   return card(

@@ -2,35 +2,36 @@
 //
 //   route.js --> three feeds (feed.js, api.js) --> views --> dom.js
 //                  overview                          header.js, overview.js, deadlock.js
-//                  rows                              listview.js, with the columns of lists.js
+//                  rows                              listview.js, with lists.js and history.js
 //                  detail                            sheet.js, with lockview.js or sessionview.js
 //
 // A view is a function of the address and the latest response. Its buttons pass an action of revoke.js,
 // poolactions.js or namedactions.js to confirm.js.
 
 import { get } from "./api.js";
-import { changes, dismiss } from "./confirm.js";
+import { changes, clearMessage, dismiss } from "./confirm.js";
 import { isInCycle, withCycle } from "./deadlock.js";
 import { byId, update } from "./dom.js";
 import { Feed } from "./feed.js";
 import { drawHeader, drawWarnings, revealTab } from "./header.js";
+import { drawHistoryForm, offerNames, setUpHistoryForm } from "./historyform.js";
 import { handleKey } from "./keyboard.js";
 import { lists, overviewList } from "./lists.js";
 import { drawRows, drawToolbar, queryOf } from "./listview.js";
-import { loadLock } from "./lockview.js";
+import { lockLoader } from "./lockview.js";
 import { attention, overviewRows } from "./overview.js";
 import { listPause, sessionPause } from "./pace.js";
 import { currentRoute } from "./route.js";
 import { drawSearch, setUpSearch } from "./search.js";
 import { loadSession } from "./sessionview.js";
-import { drawSheet, hideSheet, isSheetOpen, leaveSheet, openSheet, setUpSheet } from "./sheet.js";
+import { drawSheet, hideSheet, isSheetOpen, leaveSheet, openSheet, setUpSheet, widenSheet } from "./sheet.js";
 import { askForToken, setUpSignIn } from "./signin.js";
 
 /** @type {Feed<Overview>} */
 const overview = new Feed(draw);
 /** @type {Feed<Rows<unknown>>} */
 const rows = new Feed(draw);
-/** @type {Feed<(may: Permitted, params: URLSearchParams) => Detail>} */
+/** @type {Feed<(may: Permitted, route: import("./route.js").DetailRoute) => Detail>} */
 const detail = new Feed(draw);
 const feeds = [overview, rows, detail];
 
@@ -58,8 +59,9 @@ function draw() {
   update("attention", list === overviewList && data && attention(data, outdated));
   drawToolbar(list, route, rows, data?.may);
   const visible = data && rows.data; // or the overview would push the rows down when it arrives
-  const layout = `${route.view}?${route.params} ${innerWidth}`;
-  if (drawn.layout !== layout || drawn.rows !== visible) drawRows(list, route.params, visible);
+  const layout = `${route.view}?${route.params} ${innerWidth} ${data?.may.read}`;
+  if (drawn.layout !== layout || drawn.rows !== visible) drawRows(list, route.params, visible, data?.may);
+  if (drawn.rows !== visible) offerNames(visible?.reading);
   drawn = { layout, rows: visible };
   if (data) drawDetail(data);
 }
@@ -71,7 +73,7 @@ function drawDetail(data) {
   const inputs = [route, detail.data, JSON.stringify(data.may), involved && data, innerWidth];
   if (inputs.every((input, i) => input === sheetInputs[i])) return;
   sheetInputs = inputs;
-  const view = detail.data(data.may, route.detail.params);
+  const view = detail.data(data.may, route.detail);
   drawSheet(involved ? { ...view, body: withCycle(data, view.body) } : view);
 }
 
@@ -83,30 +85,34 @@ function refuse(why) {
   refused = true;
   for (const feed of feeds) feed.stop();
   dismiss();
+  clearMessage();
   hideSheet();
   askForToken(why);
 }
 
 function loadRows() {
-  const query = queryOf(route.params);
+  const query = queryOf(list, route.params);
   const request = JSON.stringify([route.view, query]);
+  const searching = Boolean(query.find || query.waiters || query.lock || query.from || query.sort);
   /** @param {number} tookMs */
-  const pace = (tookMs) => listPause(route.view, query.find !== "" || query.waiters, tookMs, overview.data);
-  if (request !== requested) rows.start(() => list.load(query), pace);
+  const pace = (tookMs) => listPause(route.view, searching, tookMs, overview.data);
+  if (request !== requested) rows.start((previous) => list.load(query, previous), pace);
   requested = request;
 }
 
 function loadDetail() {
-  const request = JSON.stringify([route.detail?.kind, route.detail?.name]);
+  // A filter turns the address of a lock into that of a pool, which must not reopen the sheet.
+  const request = JSON.stringify([route.detail?.kind === "session", route.detail?.name]);
+  widenSheet(route.detail?.kind === "pool");
   if (request === opened && isSheetOpen()) return;
   opened = request;
   detail.stop();
   if (!route.detail) return hideSheet();
   const { kind, name } = route.detail;
-  openSheet(name, kind === "pool");
+  openSheet(name);
   const pace = () => sessionPause(overview.data);
   if (kind === "session") detail.start(() => loadSession(name), pace);
-  else detail.start(() => loadLock(name, kind === "pool"));
+  else detail.start(lockLoader(name));
 }
 
 function navigate() {
@@ -121,6 +127,7 @@ function navigate() {
   document.title = [list.title, route.detail?.name, location.host].filter(Boolean).join(" – ");
   dismiss();
   drawSearch(route);
+  drawHistoryForm(route);
   if (!refused) {
     loadRows();
     loadDetail();
@@ -140,6 +147,7 @@ function start() {
 
 setUpSignIn({ opened: leaveSheet, changed: start });
 setUpSearch();
+setUpHistoryForm();
 setUpSheet();
 changes.addEventListener("change", () => feeds.forEach((feed) => feed.refresh()));
 addEventListener("keydown", handleKey);

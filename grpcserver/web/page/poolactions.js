@@ -7,7 +7,9 @@ import { count, slotList } from "./format.js";
 import { wishOf } from "./holds.js";
 import { plain } from "./links.js";
 import { covers } from "./permissions.js";
-import { muted } from "./widgets.js";
+import { textsOf } from "./reasons.js";
+import { addReason, reasonChoices, rejections, removeReasons } from "./service.js";
+import { muted, notice } from "./widgets.js";
 
 const mostSlots = 1000;
 
@@ -50,19 +52,19 @@ function effectOf(lock, { size = lock.pool?.size ?? 0, disabled = disabledSlots(
   const unserved = lock.waiters.filter((waiter) => unservable(waiter, after));
   const staying = lock.waiters.filter((waiter) => !unserved.includes(waiter));
   const fate = enabling
-    ? "These waiters need more slots. They keep their places, unless an upgrade is unfinished:"
-    : "These waiters are rejected, because the pool could not serve them:";
+    ? "These waiters need more slots. They keep their places, unless an upgrade is unfinished"
+    : "These waiters are rejected, because the pool could not serve them";
   const first = lock.waiters.indexOf(unserved[0]);
   const behind = enabling && first >= 0 ? staying.filter((waiter) => lock.waiters.indexOf(waiter) > first) : [];
   const moving = staying.filter((waiter) => !behind.includes(waiter));
   const outlook = after.length > before.length ? "may get a slot sooner" : "may wait longer";
   const groups = [
-    affected("These holders keep their slots until they release them:", holdersOnlyIn(before, after)),
-    affected("The slots of these holders stop draining:", holdersOnlyIn(after, before)),
+    affected("These holders keep their slots until they release them", holdersOnlyIn(before, after)),
+    affected("The slots of these holders stop draining", holdersOnlyIn(after, before)),
     affected(fate, unserved.map(waiterLine)),
-    affected("These waiters stay behind them:", behind.map(waiterLine)),
+    affected("These waiters stay behind them", behind.map(waiterLine)),
     after.length !== before.length &&
-      affected(`These waiters ${outlook}:`, moving.map(waiterLine), Boolean(lock.unlisted_waiters)),
+      affected(`These waiters ${outlook}`, moving.map(waiterLine), Boolean(lock.unlisted_waiters)),
   ];
   return [
     el("p", {}, after.length > 0 ? `${count(after.length, "slot")} will be in service.` : "The pool will be paused."),
@@ -71,9 +73,9 @@ function effectOf(lock, { size = lock.pool?.size ?? 0, disabled = disabledSlots(
 }
 
 /** @type {(lock: LockState, verb: string, body: import("./api.js").Fields, done: string) => Promise<string>} */
-export async function change(lock, verb, body, done) {
-  const { rejected_waiters: rejected } = await post(`pools/${verb}`, lock.lock, body);
-  return rejected ? `${done} ${count(rejected, "waiter was", "waiters were")} rejected.` : done;
+async function change(lock, verb, body, done) {
+  const { rejected_waiters: rejected = 0 } = await post(`pools/${verb}`, lock.lock, body);
+  return `${done} ${rejections(rejected)}`;
 }
 
 /**
@@ -104,6 +106,29 @@ export const setSize = (lock) => ({
     change(lock, "set", { size: Number(size), by }, `The pool has ${count(Number(size), "slot")}.`),
 });
 
+/** @type {(lock: LockState, number: number) => import("./service.js").Target} */
+const targetOf = ({ pool }, number) => ({
+  number,
+  name: `Slot ${number}`,
+  disabled: pool?.disabled.find(({ slot }) => slot === number),
+});
+
+/** @type {(lock: LockState, slot: number) => string} */
+const beyondSize = ({ pool }, slot) =>
+  pool && slot >= pool.size
+    ? `Slot ${slot} is beyond the pool's size of ${pool.size}, so this matters only if the pool grows.`
+    : "";
+
+/** @type {(lock: LockState, slot: number) => Content} */
+function effectOfDisabling(lock, slot) {
+  const reasons = textsOf(targetOf(lock, slot).disabled).map((why) => plain(why || "No reason given"));
+  return [
+    beyondSize(lock, slot) && notice("amber", beyondSize(lock, slot)),
+    affected("It is already disabled, and keeps these reasons", reasons),
+    effectOf(lock, { disabled: [...disabledSlots(lock), slot] }),
+  ];
+}
+
 /** @type {(lock: LockState, chosen?: number) => Action} */
 export const disableSlot = (lock, chosen) => ({
   title: ["Disable a slot of ", plain(lock.lock), "?"],
@@ -114,21 +139,29 @@ export const disableSlot = (lock, chosen) => ({
     numberField("Slot", "slot", chosen, mostSlots - 1),
     nameField(),
   ],
-  effect: ({ slot }) => slot && effectOf(lock, { disabled: [...disabledSlots(lock), Number(slot)] }),
-  run: ({ slot, why, by }) => change(lock, "disable", { slot: Number(slot), why, by }, `Slot ${slot} is disabled.`),
+  effect: ({ slot }) => slot && effectOfDisabling(lock, Number(slot)),
+  run(values) {
+    const slot = Number(values.slot);
+    return addReason(lock, [targetOf(lock, slot)], values, beyondSize(lock, slot));
+  },
 });
 
-/** @type {(lock: LockState, record: DisabledSlot) => Action} */
-export const enableSlot = (lock, { slot, why }) => ({
-  title: [`Enable slot ${slot} of `, plain(lock.lock), "?"],
-  verb: "Enable",
-  fields: nameField(),
-  effect: () => [
-    why && el("p", {}, "It was disabled for this reason: ", plain(why)),
-    effectOf(lock, { disabled: disabledSlots(lock).filter((other) => other !== slot), enabling: true }),
-  ],
-  run: ({ by }) => change(lock, "enable", { slot, by }, `Slot ${slot} is enabled.`),
-});
+/** @type {(lock: LockState, slot: number) => Action} */
+export function enableSlot(lock, slot) {
+  const { choices, onlyReason, removals, freed } = reasonChoices([targetOf(lock, slot)]);
+  const disabled = disabledSlots(lock).filter((other) => other !== slot);
+  return {
+    title: [`Enable slot ${slot} of `, plain(lock.lock), "?"],
+    verb: "Enable",
+    choices,
+    fields: nameField(),
+    effect: (values) => [
+      onlyReason(),
+      freed(values).length > 0 ? effectOf(lock, { disabled, enabling: true }) : el("p", {}, "It stays disabled."),
+    ],
+    run: (values) => removeReasons(lock, removals(values), values.by),
+  };
+}
 
 /** @type {(lock: LockState) => Action} */
 export const removePool = (lock) => ({

@@ -2,11 +2,13 @@
 
 import { actionButton, confirmAction } from "./confirm.js";
 import { el } from "./dom.js";
+import { date } from "./format.js";
 import { labelOf, plain } from "./links.js";
 import { disableSlot, enableSlot, removePool, setSize } from "./poolactions.js";
+import { authorOf, reasonsOf } from "./reasons.js";
 import { addressOf } from "./route.js";
-import { originOf, slotsOf, tallyOf } from "./slots.js";
-import { card, empty, legend } from "./widgets.js";
+import { slotsOf, tallyOf } from "./slots.js";
+import { card, empty, legend, muted } from "./widgets.js";
 
 /** A larger grid has only numbers, and the keyboard skips it: the buttons around it do the same. */
 const mostLabeled = 24;
@@ -32,7 +34,7 @@ export function slotCard(lock, pool, editable) {
   const tiles = slots.map((slot) => {
     const { number, state, disabled } = slot;
     const holder = pool.exclusive && state === "held" ? lock.holders.at(0) : holders.get(number);
-    const action = () => confirmAction(disabled ? enableSlot(lock, disabled) : disableSlot(lock, number));
+    const action = () => confirmAction(disabled ? enableSlot(lock, number) : disableSlot(lock, number));
     const change = editable ? action : undefined;
     return holder ? heldTile(slot, holder, dense, change) : vacantTile(slot, dense, change);
   });
@@ -83,11 +85,21 @@ function vacantTile({ number, state, disabled }, dense, change) {
 
 /** @type {(lock: LockState, record: DisabledSlot, editable: boolean) => Content} */
 function disabledEntry(lock, record, editable) {
-  const { slot, why } = record;
+  const { slot } = record;
+  const reasons = reasonsOf(record).map((reason) => [
+    el("p", {}, el("b", {}, `Slot ${slot} `), reason.why ? plain(reason.why) : muted("no reason given")),
+    originOf(reason),
+  ]);
   return el(
     "div.entry.spread",
     { "data-key": String(slot) },
-    el("div", {}, el("p", {}, el("b", {}, `Slot ${slot} `), plain(why ?? "")), originOf(record)),
-    editable && actionButton("Enable…", () => enableSlot(lock, record)),
+    el("div", {}, reasons),
+    editable && actionButton("Enable…", () => enableSlot(lock, slot)),
   );
+}
+
+/** @param {Reason} reason */
+function originOf(reason) {
+  const author = authorOf(reason);
+  return muted("Disabled", author && [" by ", plain(author)], reason.since && ` on ${date(reason.since)}`);
 }

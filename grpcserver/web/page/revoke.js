@@ -3,7 +3,7 @@
 import { asFailure, Failure, post } from "./api.js";
 import { actionButton, affected, field, named, nameField } from "./confirm.js";
 import { el } from "./dom.js";
-import { duration } from "./format.js";
+import { count, duration } from "./format.js";
 import { heldSlots, holderCount, stateOf } from "./holds.js";
 import { labelOf, plain } from "./links.js";
 import { muted } from "./widgets.js";
@@ -68,7 +68,10 @@ function revokeHolds(lock, holds) {
   return {
     ...formFor(stage),
     title: [stage === "valid" ? "Revoke " : "Free ", plain(lock.lock), "?"],
-    effect: () => [affected("This takes the lock from:", holds.map(holdLine)), successor(lock)],
+    effect: () => [
+      affected(holds.length > 1 ? "This ends these holds" : "This takes the lock from", holds.map(holdLine)),
+      successor(lock),
+    ],
     async run(values) {
       let gone = 0;
       for (const { token } of holds) {
@@ -92,7 +95,7 @@ const revokeWhoeverHolds = (lock) => ({
   title: ["Revoke ", plain(lock.lock), "?"],
   effect: () => [
     el("p", {}, "This takes the lock from everybody who holds it when you confirm."),
-    affected("At present these are:", lock.holders.map(holdLine), Boolean(lock.unlisted_holders)),
+    affected("At present these are", lock.holders.map(holdLine), Boolean(lock.unlisted_holders)),
     successor(lock),
   ],
   run: (values) => post("locks/revoke", lock.lock, bodyOf(values)).then(() => revoked),
@@ -100,6 +103,24 @@ const revokeWhoeverHolds = (lock) => ({
 
 /** @type {(lock: LockState, hold: Holder) => Content} */
 export const revokeButton = (lock, hold) => actionButton(`${verbs[stageOf([hold])]}…`, () => revokeHolds(lock, [hold]));
+
+/** @type {(lock: LockState, hold: Holder) => Content} */
+export function revokeRowButton(lock, hold) {
+  const button = actionButton(`${verbs[stageOf([hold])]}…`, () => revokeHolds(lock, [hold]));
+  button.className = "plain";
+  button.ariaLabel = `${verbs[stageOf([hold])]}: ${labelOf(hold)}…`;
+  return button;
+}
+
+/**
+ * Is for the holders of the slots that pass a filter. It spares all others, however many these are.
+ * @type {(lock: LockState, holds: Holder[]) => Content}
+ */
+export function revokeShownButton(lock, holds) {
+  const part = holds.length < holderCount(lock) ? `${holds.length} of ` : "";
+  const text = `${verbs[stageOf(holds)]} ${part}${count(holderCount(lock), "hold")}…`;
+  return holds.length > 0 && actionButton(text, () => revokeHolds(lock, holds));
+}
 
 /**
  * A button for a step of a deadlock. It names the holder, because the row also shows other clients.
@@ -134,12 +155,12 @@ export function revokeSessionButton(client, { session, holds, waits, more }, com
     effect: () => [
       el("p", {}, "This affects ", named(client), "."),
       affected(
-        "It loses these locks:",
+        "It loses these locks",
         holds.map(({ lock }) => plain(lock.lock)),
         more,
       ),
       affected(
-        "It stops waiting for:",
+        "It stops waiting for",
         waits.map(({ lock }) => plain(lock.lock)),
       ),
       !complete && el("p", {}, "It also loses any locks that you may not read."),

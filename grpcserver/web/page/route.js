@@ -3,6 +3,7 @@
 //   #locks?find=deploy&sort=-waiters       a list
 //   #lock/NAME, #pool/NAME, #session/ID    a detail, which opens over the list that led to it
 //   #pool/NAME?select=os=ios&state=free    a pool with a filter
+//   #history?lock=NAME&slot=NAME&at=TIME   who had a lock or a slot
 
 /** @typedef {{kind: string, name: string, params: URLSearchParams}} DetailRoute */
 /** @typedef {{view: string, params: URLSearchParams, detail?: DetailRoute}} Route */
@@ -15,6 +16,9 @@ export function addressOf(kind, name, filter = {}) {
   );
   return `#${kind}/${escaped(name)}${query.length > 0 ? "?" : ""}${query.join("&")}`;
 }
+
+/** @type {(lock: string, slot?: string) => string} */
+export const historyAddress = (lock, slot) => `#history?lock=${escaped(lock)}${slot ? `&slot=${escaped(slot)}` : ""}`;
 
 /** @param {string} text */
 const escaped = (text) =>
@@ -59,7 +63,7 @@ export function showList(changes = {}, { view = currentRoute().view, replace = f
     if (value) params.set(name, value);
     else params.delete(name);
   }
-  const query = String(params).replaceAll("%2F", "/");
+  const query = String(params).replaceAll("%2F", "/").replaceAll("%3A", ":");
   const address = query ? `#${view}?${query}` : `#${view}`;
   if (replace) location.replace(address);
   else location.hash = address;

@@ -17,7 +17,8 @@ function search() {
   clearTimeout(timer);
   const replace = typed !== undefined; // the back button skips the single keystrokes
   typed = field.value.trim();
-  showList({ find: typed, limit: "" }, { view: searchedView(currentRoute().view), replace });
+  const replaced = { limit: "", from: "", lock: "", slot: "", at: "" };
+  showList({ find: typed, ...replaced }, { view: searchedView(currentRoute().view), replace });
 }
 
 /** @param {import("./route.js").Route} route */

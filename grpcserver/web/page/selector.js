@@ -31,7 +31,7 @@ export function valueOf({ name, attributes }, key) {
 }
 
 /** @type {(text: string) => Term} */
-function parseTerm(text) {
+export function parseTerm(text) {
   const [, key = "", operator = "", value = ""] = termPattern.exec(text) ?? [];
   return { key, operator, value };
 }
@@ -46,6 +46,7 @@ function sizeProblem(text, parts) {
 function termProblem(text) {
   const { key, operator, value } = parseTerm(text);
   if (!operator) return `The term "${text}" is not KEY=VALUE, KEY!=VALUE, KEY>=NUMBER or KEY<NUMBER.`;
+  if (key !== key.trim()) return `Remove the space ${/^\s/.test(key) ? "before" : "after"} "${key.trim()}".`;
   if (!keyPattern.test(key)) return `The key "${key}" must begin with a-z, and have only a-z, 0-9 and _.`;
   if (key === "dirty" || key === "number") return `The key "${key}" is reserved.`;
   if (/[\p{Cc}\p{Cs}]/u.test(value)) return `The value of "${key}" has a control character, or is not valid text.`;

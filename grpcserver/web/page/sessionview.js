@@ -3,9 +3,9 @@
 import { asFailure, Failure, get } from "./api.js";
 import { el } from "./dom.js";
 import { count, duration } from "./format.js";
+import { history } from "./history.js";
 import { heldSlots, stateOf, waiterCount, whatIsRecorded, wishOf } from "./holds.js";
 import { labelOf, linked, lockLink, plain } from "./links.js";
-import { history } from "./lists.js";
 import { blockedBy } from "./obstacles.js";
 import { covers, coversAll } from "./permissions.js";
 import { revokeButton, revokeSessionButton } from "./revoke.js";

@@ -21,10 +21,12 @@ export function drawSheet({ title, actions, body }) {
   update("parts", body);
 }
 
-/** @type {(name: string, wholeWindow: boolean) => void} */
-export function openSheet(name, wholeWindow) {
+/** @param {boolean} wholeWindow */
+export const widenSheet = (wholeWindow) => sheet.classList.toggle("whole", wholeWindow);
+
+/** @param {string} name */
+export function openSheet(name) {
   wanted = true;
-  sheet.classList.toggle("whole", wholeWindow);
   drawSheet({ title: plain(name), actions: "", body: empty("Loading…") });
   if (!dialog.open) dialog.show();
   main.inert = true;

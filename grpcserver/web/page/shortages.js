@@ -1,14 +1,13 @@
 // Waiters of a named pool that have too few matches in service. No release helps them.
 
-import { groupedBy } from "./arrange.js";
 import { el } from "./dom.js";
 import { count } from "./format.js";
 import { plain } from "./links.js";
+import { commonReasons } from "./reasons.js";
 import { addressOf } from "./route.js";
-import { commaList, muted } from "./widgets.js";
+import { commaList } from "./widgets.js";
 
 const mostNames = 3;
-const mostReasons = 3;
 
 export const howToEndShortage = "No release will help. Check those slots, and enable the ones that work.";
 
@@ -50,19 +49,7 @@ export function shortageLines(pool) {
   const { shortages = [], unlisted_shortages: unlisted = 0 } = pool;
   const lines = shortages.map((shortage) => {
     const records = pool.disabled.filter(({ slot }) => shortage.disabled.includes(slot));
-    return [shortageText(pool, shortage), " ", reasonsOf(records)];
+    return [shortageText(pool, shortage), " ", commonReasons(records)];
   });
   return unlisted > 0 ? [...lines, `Not shown: ${count(unlisted, "more shortage")}.`] : lines;
-}
-
-/**
- * Lists the commonest reasons for which slots are disabled.
- * @type {(records: DisabledSlot[]) => Content}
- */
-export function reasonsOf(records) {
-  const groups = groupedBy(records, (record) => record.why ?? "");
-  const reasons = groups
-    .slice(0, mostReasons)
-    .map(([why, slots]) => [why ? plain(why) : "none given", groups.length > 1 && muted(` (${slots.length})`)]);
-  return [groups.length > 1 ? "Reasons: " : "Reason: ", commaList(reasons, groups.length)];
 }

@@ -6,8 +6,8 @@ import { date, duration, moment } from "./format.js";
 import { holderName } from "./holds.js";
 import { isHeld } from "./inventory.js";
 import { labelOf, linked, plain } from "./links.js";
+import { authorOf, reasonsOf } from "./reasons.js";
 import { valueOf } from "./selector.js";
-import { authorOf } from "./slots.js";
 import { badge, muted } from "./widgets.js";
 
 /** @typedef {import("./inventory.js").Row} Row */
@@ -113,30 +113,39 @@ function attribute(key, value, narrow) {
   return el("span.attribute.narrows", { title: `Show only ${term}`, onclick: () => narrow(term) }, content);
 }
 
-/** @param {DisabledSlot} record */
-const reasonOf = (record) => [
-  record.why ? plain(record.why) : muted("no reason given"),
-  authorOf(record) && muted(" by ", plain(authorOf(record))),
-];
+/** @param {Reason} reason */
+function reasonText(reason) {
+  const author = authorOf(reason) && [" by ", plain(authorOf(reason))];
+  return reason.why ? [plain(reason.why), muted(author)] : muted("disabled", author, " without a reason");
+}
+
+/**
+ * Gives each reason a line.
+ * @type {(record?: DisabledSlot, button?: Content) => Content}
+ */
+const reasonLines = (record, button) =>
+  reasonsOf(record).map((reason, i, all) =>
+    el("p", { title: `Since ${date(reason.since)}` }, reasonText(reason), i === all.length - 1 && [" ", button]),
+  );
 
 /** @type {Column<Row>} For a list that does not know the holders. */
 export const reasonColumn = {
   title: "Reason",
-  show: ({ disabled }) => disabled && reasonOf(disabled),
+  show: ({ disabled }) => disabled && reasonLines(disabled),
   optional: true,
   kind: "use",
 };
 
-/** @type {Column<Row>} */
-export const useColumn = {
-  title: "Holder or reason",
-  show: ({ holder, disabled }) => [
-    holder && el("p", {}, holderName(holder)),
-    disabled && el("p", {}, reasonOf(disabled)),
+/** @type {(forHolder: (hold: Holder) => Content, forReasons: (row: Row) => Content) => Column<Row>} They add buttons. */
+export const useColumn = (forHolder, forReasons) => ({
+  title: "Holder or reasons",
+  show: (row) => [
+    row.holder && el("p", { "data-key": row.holder.token }, holderName(row.holder), " ", forHolder(row.holder)),
+    row.disabled && reasonLines(row.disabled, forReasons(row)),
   ],
   order: ({ holder, disabled }) => disabled?.why ?? (holder ? labelOf(holder) : ""),
   kind: "use",
-};
+});
 
 /** @type {(time: number, now: number) => Content} */
 const timeOf = (time, now) => el("time", { title: date(time) }, moment(time, now));

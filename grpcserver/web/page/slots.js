@@ -1,9 +1,6 @@
 // The states of a pool's slots.
 
 import { el } from "./dom.js";
-import { date } from "./format.js";
-import { plain } from "./links.js";
-import { muted } from "./widgets.js";
 
 export const slotStates = /** @type {const} */ (["held", "free", "draining", "disabled"]);
 
@@ -30,15 +27,6 @@ export function slotsOf(pool) {
 
 /** @param {Pool} pool */
 export const sizeOf = (pool) => pool.size - (pool.vacant?.length ?? 0);
-
-/** @param {DisabledSlot} record */
-export const authorOf = ({ by, by_client }) => [by_client, by].filter(Boolean).join(": ");
-
-/** @param {DisabledSlot} record */
-export function originOf(record) {
-  const author = authorOf(record);
-  return muted("Disabled", author && [" by ", plain(author)], record.since && ` on ${date(record.since)}`);
-}
 
 /** @param {Pool} pool */
 export function tallyOf(pool) {

@@ -1,17 +1,17 @@
 // The holds of one lock on a time axis. Times are milliseconds by the leader's clock.
 
+import { Failure } from "./api.js";
 import { el } from "./dom.js";
-import { clock, date, lasted } from "./format.js";
+import { clock, count, date, lasted, zoneAt } from "./format.js";
 import { failed, heldSlots, stateOf, whatIsRecorded } from "./holds.js";
 import { labelOf, plain, who } from "./links.js";
-import { addressOf } from "./route.js";
-import { empty, footnote, legend } from "./widgets.js";
+import { addressOf, historyAddress } from "./route.js";
+import { card, empty, footnote, legend } from "./widgets.js";
 
 export const mostBars = 50;
 const mostLanes = 64;
 
-export const timelineLegend = () =>
-  legend(Object.entries({ amber: "waited", blue: "current", green: "ended", red: "failed or lost" }));
+const colors = Object.entries({ amber: "waited", blue: "current", green: "ended", red: "failed or lost" });
 
 /**
  * @typedef {object} Bar
@@ -27,31 +27,55 @@ export const timelineLegend = () =>
 /** @typedef {(time: number) => number} Scale gives a percentage of the axis */
 
 /**
- * Draws a lock's current holders and then its ended holds, newest first.
- * @type {(lock: LockState, past: PastHolds) => Content}
+ * Shows a lock's latest holds, and leads to all of them.
+ * @param {LockState} lock
+ * @param {PastHolds | Failure} past
+ * @param {NamedSlot[]} [slots] that pass a pool's filter, if it has one
  */
-export function timeline(lock, { history, now, next }) {
-  const end = Date.parse(now);
-  const current = lock.holders.slice(0, mostBars).reverse();
-  const bars = [...current.map((hold) => currentBar(hold, end)), ...history.map((hold) => endedBar(hold, end))];
-  if (bars.length === 0) return empty(`No ended holds. ${whatIsRecorded}`);
+export function historyCard(lock, past, slots) {
+  const href = historyAddress(lock.lock, slots?.length === 1 ? slots[0].name : "");
+  const link = el("a", { href }, "Who had it at a given time?");
+  if (past instanceof Failure) return card("History", link, empty(past.message));
+  const names = slots && new Set(slots.map(({ name }) => name));
+  /** @param {Holder | EndedHold} hold */
+  const passes = ({ mode, named_slots }) =>
+    !names || mode === "exclusive" || named_slots?.some(({ name }) => names.has(name));
+  const [current, ended] = [lock.holders.filter(passes), past.history.filter(passes)];
+  const end = Date.parse(past.now);
+  const bars = [
+    ...current
+      .slice(0, mostBars)
+      .reverse()
+      .map((hold) => currentBar(hold, Date.parse(lock.now ?? past.now))),
+    ...ended.slice(0, mostBars).map((hold) => endedBar(hold, end)),
+  ];
+  const among = past.next ? `, among the pool's last ${count(past.history.length, "hold")}` : "";
+  const cut = Boolean(past.next) || bars.length < current.length + ended.length;
+  return card(
+    "History",
+    link,
+    names && el("p.entry.muted", {}, `Only holds of the slots that pass the filter${among}.`),
+    bars.length > 0 && timeline(lock, bars, names),
+    ended.length === 0 && !cut && footnote(`No ended holds are on record. ${whatIsRecorded}`),
+    cut && footnote("Some holds are not shown. ", el("a", { href }, "Show all")),
+  );
+}
+
+/** @type {(lock: LockState, bars: Bar[], names?: Set<string>) => Content} */
+function timeline(lock, bars, names) {
   const last = Math.max(...bars.map((bar) => bar.to));
   const first = Math.min(last - 3000, ...bars.map((bar) => bar.from - bar.wait));
   /** @type {Scale} */
   const scale = (time) => (100 * (time - first)) / (last - first);
-  const lanes = lock.pool ? slotLanes(bars, scale) : [];
-  return [
-    el(
-      lanes.length > 0 ? `div.timeline.by-slot.${lock.pool?.named ? "by-name" : ""}` : "div.timeline",
-      {},
-      axis(first, last, scale),
-      lanes,
-      bars.map((bar) => barRow(bar, scale)),
-    ),
-    history.length === 0 && footnote(`No ended holds. ${whatIsRecorded}`),
-    (next || lock.holders.length > mostBars) &&
-      footnote("Some holds are not shown. dlm history and dlm locks list them all."),
-  ];
+  const lanes = lock.pool ? slotLanes(bars, scale, names) : [];
+  return el(
+    lanes.length > 0 ? `div.timeline.by-slot.${lock.pool?.named ? "by-name" : ""}` : "div.timeline",
+    {},
+    el("div.spread", {}, legend(colors), el("small.muted.zone", {}, zoneAt(last))),
+    axis(first, last, scale),
+    lanes,
+    bars.map((bar) => barRow(bar, scale)),
+  );
 }
 
 /** @type {(hold: Holder, now: number) => Bar} */
@@ -90,10 +114,12 @@ const lanesOf = ({ slots = [], named_slots }) =>
 
 /**
  * Draws a row for each slot that these holds have used, so that a slot whose jobs fail stands out.
- * @type {(bars: Bar[], scale: Scale) => Content[]}
+ * @type {(bars: Bar[], scale: Scale, names?: Set<string>) => Content[]}
  */
-function slotLanes(bars, scale) {
-  const used = bars.flatMap((bar) => lanesOf(bar.hold).map(({ number, name }) => ({ number, name, bar })));
+function slotLanes(bars, scale, names) {
+  const used = bars
+    .flatMap((bar) => lanesOf(bar.hold).map(({ number, name }) => ({ number, name, bar })))
+    .filter(({ name }) => names?.has(name) ?? true);
   const slots = [...new Set(used.sort((a, b) => a.number - b.number).map(({ name }) => name))];
   /** @param {Bar} bar */
   const link = ({ hold, kind, from, to, outcome, times }) =>

@@ -48,6 +48,7 @@ interface Obstacle {
   missing_slots?: number;
   missing_slots_ahead?: number;
   shortage?: Shortage;
+  disabled_reasons?: string[];
 }
 
 interface Shortage {
@@ -58,6 +59,7 @@ interface Shortage {
   waiters: number;
   disabled: number[];
   disabled_names: string[];
+  reasons?: string[];
 }
 
 interface LockState {
@@ -71,6 +73,8 @@ interface LockState {
   taken?: number;
   delay_seconds?: number;
   pool?: Pool;
+  /** When getLock read it, by the leader's clock. */
+  now?: string;
 }
 
 interface Pool {
@@ -87,6 +91,7 @@ interface Pool {
   shortages?: Shortage[];
   unlisted_shortages?: number;
   disabled: DisabledSlot[];
+  disabled_reasons?: string[];
   named?: boolean;
   /** Only in the list of pools. */
   inventory?: NamedSlot[];
@@ -100,8 +105,12 @@ interface NamedSlot {
   dirty: boolean;
 }
 
-interface DisabledSlot {
+interface DisabledSlot extends Reason {
   slot: number;
+  reasons?: Reason[];
+}
+
+interface Reason {
   why?: string;
   by?: string;
   by_client?: string;
@@ -140,6 +149,17 @@ interface EndedHold extends Client {
   explanation: string;
   given_up?: boolean;
   exit_status?: number;
+
+  // The page adds these in the history of one lock.
+
+  /** It still blocks the lock. */
+  current?: boolean;
+  /** On which side of the time in question it lies, unless it overlaps that. */
+  side?: string;
+  /** When it began, if that is not on record. */
+  estimate?: number;
+  /** What it held of a pool, if it has no slots. */
+  extent?: string;
 }
 
 interface PastHolds {
@@ -207,7 +227,7 @@ interface Overview {
 /** The response of each GET, by its path below /v1/. */
 interface Responses {
   overview: Overview;
-  locks: { locks: LockState[]; next?: string };
+  locks: { locks: LockState[]; next?: string; now?: string };
   pools: { pools: Pool[]; next?: string };
   sessions: { sessions: Session[]; next?: string; partial?: boolean };
   history: PastHolds;
@@ -246,6 +266,36 @@ interface Rows<T> {
   /** Draws what the search has found in other lists. */
   elsewhere?(): Content;
   partial?: boolean;
+  /** Replaces the number of rows in the title. */
+  extent?: string;
+  /** Draws further buttons for the toolbar. */
+  controls?(): Content;
+  /** Draws what precedes the rows. */
+  summary?(may: Permitted): Content;
+  /** Replaces what usually follows the rows. */
+  foot?(): Content;
+  /** The next load continues this one. */
+  unfinished?: boolean;
+  reading?: Reading;
+}
+
+/** What a list has read of the history. */
+interface Reading {
+  source: string;
+  lock?: LockState;
+  past: PastHolds;
+}
+
+/** The parameters of a list's address that affect what it loads. */
+interface Query {
+  find: string;
+  limit: number;
+  waiters: boolean;
+  lock?: string;
+  slot?: string;
+  at?: string;
+  from?: string;
+  sort?: string;
 }
 
 interface List<T> {
@@ -254,7 +304,11 @@ interface List<T> {
   hint?: string;
   empty: string;
   columns: Column<T>[];
-  load(query: { find: string; limit: number; waiters: boolean }): Promise<Rows<T>>;
+  /** What it says if a search finds nothing. */
+  unfound?: string;
+  /** The optional parameters that its query has. */
+  settings?: (keyof Query)[];
+  load(query: Query, previous?: Rows<T>): Promise<Rows<T>>;
   key(item: T): string;
   /** The name by which rows are grouped. */
   name?(item: T): string;
@@ -273,5 +327,11 @@ interface Action {
   /** Says who is affected. It is called again whenever a field changes. */
   effect(values: Record<string, string>): Content;
   /** Returns the message of success, or a further step. */
-  run(values: Record<string, string>): Promise<string | Action>;
+  run(values: Record<string, string>): Promise<string | Outcome | Action>;
+}
+
+interface Outcome {
+  message: string;
+  /** It stays until the user dismisses it. */
+  lasting?: boolean;
 }

@@ -49,6 +49,13 @@ export function facts(pairs) {
   );
 }
 
+/**
+ * Gives a button its attributes. One that has nothing to do stays focusable, because it may have the
+ * focus from its last use.
+ * @type {(usable: boolean, onclick: () => void) => Record<string, string | (() => void)>}
+ */
+export const handler = (usable, onclick) => (usable ? { onclick } : { "aria-disabled": "true" });
+
 /** @type {(items: Content[], total?: number) => Content} */
 export const commaList = (items, total = items.length) => [
   items.map((item, i) => [i > 0 && ", ", item]),
