@@ -7,7 +7,7 @@ import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
 
-/** Takes the old provider's lock and then dlm's. docs/spring.md tells users to copy it. */
+/** The recipe of docs/spring.md for moving from another provider. */
 record BothProviders(LockProvider old, LockProvider dlm) implements ExtensibleLockProvider {
   @Override
   public Optional<SimpleLock> lock(LockConfiguration job) {
