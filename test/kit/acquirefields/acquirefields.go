@@ -61,7 +61,7 @@ func validWith(name string) *dlmv1.Acquire {
 	case "several", "permits", "pool":
 		a.Mode = dlmv1.Mode_MODE_SHARED
 	case "selector":
-		a.Mode, a.Pool = dlmv1.Mode_MODE_SHARED, true
+		a.Mode, a.Pool, a.Selector = dlmv1.Mode_MODE_SHARED, true, "name=a" // or it could get the sample's slot
 	case "weight":
 		a.Mode, a.Permits = dlmv1.Mode_MODE_SHARED, 5
 	}
