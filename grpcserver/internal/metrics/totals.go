@@ -110,7 +110,7 @@ func (m *totals) addGauges() {
 	}
 	yes("dlm_leading", "1 while this server serves as the leader.", func(s replica.Stats) bool { return s.Leading })
 	yes("dlm_leader_known", "1 while this server knows the leader.", func(s replica.Stats) bool { return s.Leader })
-	yes("dlm_caught_up", "1 while this server has caught up with the leader's log.", func(s replica.Stats) bool { return s.CaughtUp })
+	yes("dlm_caught_up", "1 while this server leads, or its leader considers it healthy.", func(s replica.Stats) bool { return s.CaughtUp })
 	add("dlm_term", "This server's Raft term. Each election raises it.", prometheus.GaugeValue,
 		func(s replica.Stats) float64 { return float64(s.Term) })
 	add("dlm_log_lag", "Log entries that the leader recently reported and this server has not applied.", prometheus.GaugeValue,
