@@ -1,6 +1,8 @@
 package core
 
 import (
+	"cmp"
+
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core/internal/claims"
 	"dlm/core/internal/invariant"
@@ -123,15 +125,16 @@ func (c *Core) markSlots(h *hold, ending *dlmv1.Ending) {
 		return
 	}
 	p := c.pools.find(h.lock.name)
-	if ending.Clean && !ending.IsLoss() {
+	broken := ending.Disable && c.version >= Version11 // also if the holder may no longer disable it
+	if ending.Clean && !ending.IsLoss() && !broken {
 		p.named.clean = p.named.clean.Or(h.occupies())
 	}
 	if ending.Disable && c.mayAcquireAgain(h) {
-		slots := h.occupies()
+		slots, why := h.occupies(), cmp.Or(ending.Why, dlmv1.HolderReason)
 		if c.version < Version11 { // an operator's reason stays
-			slots = slots.And(p.named.queue.InService())
+			slots, why = slots.And(p.named.queue.InService()), ending.Why
 		}
-		c.poolEvent(h.session, p.name, c.addReason(h.session, p, slots, ending.Why).text)
+		c.poolEvent(h.session, p.name, c.addReason(h.session, p, slots, why).text)
 	}
 }
 

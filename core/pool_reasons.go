@@ -44,7 +44,11 @@ func joinReasons(reasons []*dlmv1.SlotReason) string {
 	if len(joined) <= dlmv1.MaxSlotTextBytes {
 		return joined
 	}
-	return cutText(joined, dlmv1.MaxSlotTextBytes-len(ellipsis)) + ellipsis
+	for bytes := dlmv1.MaxSlotTextBytes - len(ellipsis); ; bytes-- {
+		if cut := cutText(joined, bytes) + ellipsis; !slices.Contains(texts, cut) {
+			return cut
+		}
+	}
 }
 
 // cutText returns at most the first bytes of a text, without a partial character.

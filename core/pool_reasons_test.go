@@ -76,6 +76,25 @@ func TestSlotIsInServiceOnlyWithoutReasons(t *testing.T) {
 	x.want(x.do(s, try), ok)
 }
 
+func TestReleaseWithoutATextOutlastsAPlainDrain(t *testing.T) {
+	x, s := newRacks(t)
+	grant := x.do(s, selecting("name=a", 1))
+	x.do(s, addingReason("", "a"))
+	x.end(s, grant, &dlmv1.Ending{Disable: true, Clean: true})
+	x.do(s, removingReason("", "a"))
+	wantReasons(t, x.c, "[0 the job disabled it]")
+	x.wantInventory("0a* 1b* 2c*")
+}
+
+func TestJoinedTextEqualsNoReason(t *testing.T) {
+	x, s := newRacks(t)
+	x.do(s, addingReason(strings.Repeat("x", dlmv1.MaxSlotTextBytes-3)+"...", "a"))
+	x.do(s, addingReason("broken", "a"))
+	if d := x.c.Pools()[0].Disabled[0]; d.HasReason(d.Why) {
+		t.Errorf("the joined text is the reason %q", d.Why)
+	}
+}
+
 func TestReasonsSurviveSnapshotsAndBackups(t *testing.T) {
 	x, s := newRacks(t)
 	format := func() byte { return x.c.Backup()[len(snapshotMagic)] }

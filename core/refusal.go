@@ -132,8 +132,10 @@ func appendWaiters(b []byte, w *waiter) []byte {
 
 func (c *Core) appendShortage(b []byte, w *waiter) []byte {
 	p := c.pools.find(w.lock.name)
-	reasons := p.reasonsBelow(w.options.permits)
-	if p.named != nil {
+	var reasons []string
+	if p.named == nil {
+		reasons = p.reasonsBelow(w.options.permits)
+	} else {
 		reasons = dlmv1.ListReasons(p.disabled, p.named.queue.Matches(w.options.demand()).Has)
 	}
 	b = append(b, "too few of the slots that it can use are in service"...)

@@ -9,6 +9,9 @@ const ReasonsVersion = 11
 const ReasonsUnsupported = "a slot has only one reason until all servers run 0.12 or later, " +
 	"without --compatible-with for an earlier release"
 
+// HolderReason replaces the empty reason of a release, which must not merge with an operator's.
+const HolderReason = "the job disabled it"
+
 // MaxListedReasons is how many different reasons a waiter is told.
 const MaxListedReasons = 3
 

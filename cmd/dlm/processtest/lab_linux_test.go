@@ -132,7 +132,10 @@ func TestOlderClusterKeepsOneReason(t *testing.T) {
 		if dlm pools enable phones --why hub || dlm pools enable phones moto --why hub; then false; fi
 		disabled moto iphone ipad
 		dlm pools enable phones iphone; dlm pools enable phones --select host=rack3 --why hub; disabled moto
-		dlm pools enable phones --select host=rack3 --all; disabled`,
+		dlm pools enable phones --select host=rack3 --all; disabled
+		ios -- sh -c 'dlm pools disable phones iphone --why hub; dlm mark --disable --why screen' 2>out
+		exits 1 grep 'as the job has asked' out; cat out`,
+		"or return to it. Unless the fault is gone, run: dlm pools disable --why screen -- phones iphone",
 		"disabled slots iphone,ipad (", "skipped slot moto, still disabled: battery", "until all servers run 0.12",
 		"enabled slot iphone", "enabled slot ipad", "enabled slot moto")
 }

@@ -46,6 +46,10 @@ type Queue[W any] struct {
 	groups   []*group[W] // by the ID of their oldest waiter
 	byDemand map[Demand]*group[W]
 	byID     map[uint64]*member[W]
+
+	// One acquire asks for its matches several times, and a selector costs a step for each slot.
+	recent        Demand // never an exclusive one
+	recentMatches inventory.Set
 }
 
 type group[W any] struct {
@@ -126,7 +130,13 @@ func (q *Queue[W]) Matches(d Demand) inventory.Set {
 	if g := q.byDemand[d]; g != nil {
 		return g.matches
 	}
-	return d.Matches(q.inventory)
+	if d.Exclusive() {
+		return Everything()
+	}
+	if d != q.recent {
+		q.recent, q.recentMatches = d, d.Matches(q.inventory)
+	}
+	return q.recentMatches
 }
 
 // Push adds the youngest waiter.

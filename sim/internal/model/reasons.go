@@ -109,6 +109,9 @@ func (l *Log) disableOnRelease(k *lockState, h *holdState, why string) {
 		l.report.Checked("G1 disabled by the holder in a drain")
 		slots = h.slots
 	}
+	if l.version >= core.Version11 && why == "" {
+		why = "the job disabled it"
+	}
 	k.pool = k.pool.clone()
 	k.pool.addReason(slots, why, l.version)
 }

@@ -198,7 +198,7 @@ func (h *hold) markSlots() {
 		h.actor.cluster.On.MarkedClean.Publish(h.observed())
 	}
 	if h.op.Disable {
-		e.MarkDisabled(session, h.token(), "sim")
+		e.MarkDisabled(session, h.token(), []string{"sim", ""}[h.token()%2])
 	}
 }
 

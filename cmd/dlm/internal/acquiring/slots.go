@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/giveup"
@@ -14,23 +15,27 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// ConfirmDisabled reports whether the slots of a released hold are disabled, and warns if not. A release
-// succeeds without disabling them if the holder has lost its permission.
-func ConfirmDisabled(l *client.Lock) bool {
+// ConfirmDisabled reports whether the slots of a released hold have its reason, and warns if not. A release
+// adds none if the hold or its permission is lost, or in a drain below log format 11. That a slot is out
+// of service says nothing, because a drain ends.
+func ConfirmDisabled(l *client.Lock, why string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(ReleaseTimeout))
 	defer cancel()
 	pool, err := l.Session().Client().GetPool(ctx, l.Name())
-	if err == nil && !slices.ContainsFunc(l.Slots(), pool.SlotInService) {
+	lacksReason := func(slot uint64) bool {
+		return !slices.ContainsFunc(pool.Reasons(slot), func(r *dlmv1.SlotReason) bool { return r.GetWhy() == why })
+	}
+	if err == nil && !slices.ContainsFunc(l.Slots(), lacksReason) {
 		return true
 	}
-	fmt.Fprintf(stdio.Stderr, "dlm: warning: %s of %q may still be in service. Unless the fault is gone, run: %s\n",
-		DescribeSlots(l), l.Name(), human.Plain(disableCommand(l)))
+	fmt.Fprintf(stdio.Stderr, "dlm: warning: %s of %q may still be in service, or return to it. "+
+		"Unless the fault is gone, run: %s\n", DescribeSlots(l), l.Name(), human.Plain(disableCommand(l, why)))
 	return false
 }
 
 // disableCommand returns the command line that disables the named slots of a hold.
-func disableCommand(l *client.Lock) string {
-	words := []string{"dlm pools disable --", cmdline.ShellQuote(l.Name())}
+func disableCommand(l *client.Lock, why string) string {
+	words := []string{"dlm pools disable --why", cmdline.ShellQuote(human.Printable(why)), "--", cmdline.ShellQuote(l.Name())}
 	for _, slot := range l.NamedSlots() {
 		words = append(words, cmdline.ShellQuote(slot.Name))
 	}

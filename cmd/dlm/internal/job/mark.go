@@ -37,15 +37,15 @@ further lock of --and, pass its NAME. dlm contacts no server, and prints nothing
 
 Say --clean last, after the reset. A later --dirty, a later signal or a later nested 'dlm lock' of the
 same pool voids it, until the job says --clean again. A loss of the lock always voids it, and so does any
-process that outlives the command, even a daemon. 'dlm lock' reports a voided mark.
+process that outlives the command, on Linux even a daemon. 'dlm lock' reports a voided mark.
 
 --disable takes effect at the release, before a waiter gets the slots, and needs no pools permission. No
 other mark undoes it. If the lock is lost or 'dlm lock' is killed, the slots may stay in service, but
 are dirty. A reason is cut to 256 bytes.
 
-A nested command that shares the hold can only say --dirty. Under a further 'dlm lock' with a hold of its
-own, NAME reaches the outer hold with --dirty and --disable. A script that has used 'dlm acquire' passes
---clean or --disable to 'dlm release' instead.`,
+A nested command that shares the hold can only say --dirty. Under a 'dlm lock' of another name, NAME
+reaches the outer hold with --dirty and --disable. Under --separate, marks apply only to the inner hold.
+A script that has used 'dlm acquire' passes --clean or --disable to 'dlm release' instead.`,
 		Example: `  dlm lock phones --pool -- sh -c './reset && dlm mark --clean'
   dlm lock phones --pool -- sh -c './reset || dlm mark --disable --why reset'`,
 		Args:              cmdline.OptionalLockName("mark"),

@@ -1,6 +1,8 @@
 package script
 
 import (
+	"cmp"
+
 	"github.com/spf13/cobra"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -32,17 +34,19 @@ func (m slotMarks) check() error {
 	return nil
 }
 
+func (m slotMarks) reason() string { return cmp.Or(m.why, dlmv1.HolderReason) }
+
 // applyTo prepares the release of a hold. That release reports it if the hold is lost.
 func (m slotMarks) applyTo(l *client.Lock) error {
 	if (m.clean || m.disable) && len(l.NamedSlots()) == 0 {
 		return exit.Usagef("--clean and --disable need named slots, and this hold of %q has none\n"+
 			"The lock is still held. Release it without these flags", l.Name())
 	}
-	if m.clean {
+	if m.clean && !m.disable { // the server may refuse to disable them
 		_ = l.MarkClean()
 	}
 	if m.disable {
-		_ = l.MarkDisabled(m.why)
+		_ = l.MarkDisabled(m.reason())
 	}
 	return nil
 }
@@ -50,10 +54,10 @@ func (m slotMarks) applyTo(l *client.Lock) error {
 // result returns the names of the slots that the release of a hold has marked.
 func (m slotMarks) result(l *client.Lock) (clean, disabled []string) {
 	names := lockview.SlotNames(l.NamedSlots())
-	if m.clean {
+	if m.clean && !m.disable {
 		clean = names
 	}
-	if m.disable && acquiring.ConfirmDisabled(l) {
+	if m.disable && acquiring.ConfirmDisabled(l, m.reason()) {
 		disabled = names
 	}
 	return clean, disabled
