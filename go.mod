@@ -2,7 +2,7 @@ module dlm
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 // An npm package may contain Go code.
 ignore ./sdk/typescript/node_modules

@@ -2,7 +2,7 @@ module dlm/tools
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 tool (
 	github.com/bufbuild/buf/cmd/buf

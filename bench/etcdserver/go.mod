@@ -3,7 +3,7 @@ module dlm/bench/etcdserver
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 tool go.etcd.io/etcd/server/v3
 

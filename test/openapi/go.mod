@@ -2,7 +2,7 @@ module dlm/test/openapi
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require (
 	dlm v0.0.0

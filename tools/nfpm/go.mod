@@ -2,7 +2,7 @@ module dlm/tools/nfpm
 
 go 1.26.4
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 tool github.com/goreleaser/nfpm/v2/cmd/nfpm
 

@@ -2,7 +2,7 @@ module dlm/tools/sbom
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 tool github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
 
