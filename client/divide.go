@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"dlm/client/internal/fleet"
+	"dlm/internal/refusal"
 )
 
 // Divide spreads the partitions 0 to n-1 over all callers that use the same name, in any process and
@@ -30,12 +32,12 @@ import (
 // Divide outlasts outages, losses and revocations. It logs them and f's errors to the logger of
 // [WithLogger], or to slog's default logger if the client has none. It returns after every f has
 // returned, and never returns nil. Its error wraps the cause of ctx, or one that repeating cannot cure:
-// [ErrPermits] if the other callers have another n, [ErrDenied] other than [ErrTokenExpired],
-// [ErrUnauthenticated], [ErrInvalid], [ErrUnsupported], [ErrCluster] or [ErrClosed]. To change n, stop
-// all callers first.
+// [ErrPermits] if the other callers have another n, [ErrDenied] or [ErrUnauthenticated] unless the token
+// has only expired, [ErrInvalid], [ErrUnsupported], [ErrCluster] or [ErrClosed]. To change n, stop all
+// callers first.
 //
 // While its token has expired, a caller keeps its partitions but gets no further ones. Those that are due
-// to it stay idle until it has a new token.
+// to it stay idle until it has a new token. If its session ends meanwhile, it joins again with the new one.
 //
 // The locks are name+"/members" and name+"/partitions". To leave gracefully, cancel ctx and wait for
 // Divide before you call [Client.Close], which gives f only a second.
@@ -111,12 +113,15 @@ func isIncurable(err error) bool {
 	if errors.Is(err, ErrLost) {
 		return false // whatever ended the session, the next one may work
 	}
-	if errors.Is(err, ErrTokenExpired) {
+	if errors.Is(err, ErrTokenExpired) || slices.ContainsFunc(ServerErrors(err), refusesExpiredJWT) {
 		return false // running work must outlast an outage of the token's issuer
 	}
 	causes := []error{ErrPermits, ErrDenied, ErrUnauthenticated, ErrInvalid, ErrUnsupported, ErrCluster, ErrClosed}
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
+
+// refusesExpiredJWT goes by the message, because only a leader marks that refusal.
+func refusesExpiredJWT(e *ServerError) bool { return strings.Contains(e.Detail(), refusal.UnusedText) }
 
 // sleep waits for d, or until ctx ends.
 func sleep(ctx context.Context, d time.Duration) {
@@ -128,6 +133,9 @@ func sleep(ctx context.Context, d time.Duration) {
 
 // workOn repeats the work on a partition until ctx ends.
 func (w *worker) workOn(ctx context.Context, l *Lock) {
+	if !l.guardSlots() {
+		return
+	}
 	partition := int(l.Slots()[0])
 	leave := w.enter(ctx, partition)
 	if leave == nil {
@@ -141,6 +149,13 @@ func (w *worker) workOn(ctx context.Context, l *Lock) {
 		}
 		sleep(ctx, fleet.Pause)
 	}
+}
+
+// guardSlots lets the session take further partitions while revoked work on this one is stopping, because
+// enter keeps two runs of a partition apart. It returns false if the hold has ended.
+func (lk *Lock) guardSlots() (held bool) {
+	lk.s.c.onLoop(func(l *loop, _ time.Duration) { held = l.engine.GuardSlots(lk.s.id, lk.Token()) })
+	return held
 }
 
 // isEndOf reports whether err only says that ctx has ended.

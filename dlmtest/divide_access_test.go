@@ -14,12 +14,15 @@ import (
 	"dlm/test/kit/ports"
 )
 
-// expiryLog records whether a line has mentioned an expired token.
-type expiryLog struct{ seen atomic.Bool }
+// expiryLog records whether a line has mentioned an expired token, and whether that was refused a session.
+type expiryLog struct{ seen, refusedOpen atomic.Bool }
 
 func (l *expiryLog) Write(line []byte) (int, error) {
 	if strings.Contains(string(line), "expired at") {
 		l.seen.Store(true)
+		if strings.Contains(string(line), "open session") {
+			l.refusedOpen.Store(true)
+		}
 	}
 	return len(line), nil
 }
@@ -76,6 +79,14 @@ func TestDivideOutlastsAnExpiredTokenButNotADenial(t *testing.T) {
 	second.leave()
 	await(func() bool { return log.seen.Load() || len(first.ended) > 0 })
 	wantCounts(t, []*fleetWorker{first}, 2)
+
+	session, err := ann.Session(ctx)
+	check(err)
+	check(admin.RevokeSession(ctx, session.ID()))
+	await(func() bool { return log.refusedOpen.Load() || len(first.ended) > 0 })
+	if len(first.ended) > 0 {
+		t.Fatalf("without a session, Divide returns %v", <-first.ended)
+	}
 
 	token.Store(&lasting)
 	await(func() bool { return first.running.Load() == 4 })

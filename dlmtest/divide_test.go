@@ -95,6 +95,64 @@ func TestFleetFollowsJoinsLeavesAndLosses(t *testing.T) {
 	})
 }
 
+func TestRevokedWorkDelaysOnlyItsOwnPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := dlmtest.Start(t)
+		c := server.Client(quiet())
+		ctx, leave := context.WithCancel(t.Context())
+		slow, finish := context.WithCancel(t.Context())
+		var call sync.WaitGroup
+		defer call.Wait()
+		defer leave()
+		defer finish()
+		var starts [2]atomic.Int64
+		call.Go(func() {
+			_ = c.Divide(ctx, "orders", 2, func(ctx context.Context, partition int, _ *client.Lock) error {
+				starts[partition].Add(1)
+				<-ctx.Done()
+				if partition == 0 {
+					<-slow.Done()
+				}
+				return nil
+			})
+		})
+		wantStarts := func(want ...int64) {
+			t.Helper()
+			time.Sleep(2 * time.Second)
+			if got := []int64{starts[0].Load(), starts[1].Load()}; !slices.Equal(got, want) {
+				t.Fatalf("the partitions have started %v times, want %v", got, want)
+			}
+		}
+		holders := func() (valid, revoked int) {
+			info, err := c.GetLock(ctx, "orders/partitions")
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, h := range info.GetHolders() {
+				if h.GetRevoked() {
+					revoked++
+				}
+			}
+			return len(info.GetHolders()) - revoked, revoked
+		}
+		wantStarts(1, 1)
+		server.Revoke("orders/partitions", "a test")
+		wantStarts(1, 2)
+
+		// When the revoked hold's lease ends, the server refuses the session's waiting acquires.
+		for _, revoked := holders(); revoked > 0; _, revoked = holders() {
+			time.Sleep(100 * time.Millisecond)
+		}
+		time.Sleep(100 * time.Millisecond)
+		if valid, _ := holders(); valid != 2 {
+			t.Fatalf("the worker holds %d partitions after that refusal, want 2", valid)
+		}
+		wantStarts(1, 2)
+		finish()
+		wantStarts(2, 2)
+	})
+}
+
 func TestDivideEndsWithWhatRepeatingCannotCure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := dlmtest.Start(t)

@@ -16,6 +16,10 @@ const (
 	clusterKey    = "cluster"
 )
 
+// UnusedText is in the message of that refusal, with or without the mark. The fleets of all client
+// libraries look for it, so it must not change.
+const UnusedText = "no open session uses it"
+
 // MarkUnused adds the mark to a gRPC status error. The cluster's ID is in hexadecimal.
 func MarkUnused(refused error, cluster string) error {
 	mark := &errdetails.ErrorInfo{Domain: domain, Reason: expiredUnused, Metadata: map[string]string{clusterKey: cluster}}

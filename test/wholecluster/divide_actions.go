@@ -114,9 +114,11 @@ func (w *world) upsetWorkers(s step) {
 		w.revoke(fleetName(0) + "/members")
 	case revokedHolds:
 		w.revoke(fleetName(0) + "/partitions")
+		w.judgeRevocation()
 	case revokedPartition:
 		before := d.movesSoFar()
 		w.revoke(fleetName(0)+"/partitions", client.RevokeToken(victim.token))
+		w.judgeRevocation()
 		defer w.requireMoves(before, 1)
 	case revokedSession:
 		_ = w.ask(w.fleet, func(ctx context.Context, c *client.Client) error {

@@ -207,6 +207,15 @@ func (w *world) judgeChange(unnoticed time.Duration, change func() (moves int)) 
 	w.count("partitions: changes judged")
 }
 
+// judgeRevocation requires that revoked work that is slow to stop delays only its own partition.
+func (w *world) judgeRevocation() {
+	d := w.division
+	limit := w.balanceLimit() + 2*workPause // failed work may have been pausing, and a pause follows the loss
+	for began := time.Now(); time.Since(began) <= limit+d.slowestStop(); w.advance() {
+		d.checkIdle(limit)
+	}
+}
+
 func (w *world) requireMoves(before, needed int) {
 	moved := w.division.movesSoFar() - before
 	if moved > needed {

@@ -29,7 +29,7 @@ func TestDivideWithSlowWork(t *testing.T) {
 // A lone worker gets its own partitions back while its old work on them still runs.
 func TestDivideAlone(t *testing.T) {
 	shape := divisionShape{fleets: 1, partitions: 6, straggling: 4 * failoverTTL}
-	runStory(t, dividing(2*ms, 1, failoverTTL, shape, workerCutOff, revokedMembers))
+	runStory(t, dividing(2*ms, 1, failoverTTL, shape, workerCutOff, revokedMembers, revokedHolds))
 }
 
 func TestDivideWithSpareWorkers(t *testing.T) {

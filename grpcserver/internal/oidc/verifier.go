@@ -15,6 +15,7 @@ import (
 
 	"dlm/core"
 	"dlm/internal/acl"
+	"dlm/internal/refusal"
 )
 
 const (
@@ -42,7 +43,7 @@ func (e undecidedError) GRPCStatus() *status.Status {
 
 // ErrUnused is part of the refusal of an expired token that no session in this member's lock table
 // remembers. A token of a former audience or issuer's address counts as expired.
-var ErrUnused = errors.New("no open session uses it")
+var ErrUnused = errors.New(refusal.UnusedText)
 
 // A Verifier authenticates JWTs. It is safe for concurrent use.
 type Verifier struct {
