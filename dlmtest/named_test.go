@@ -63,16 +63,21 @@ func TestCloseCarriesTheMarks(t *testing.T) {
 	withPhones(t, func(t *testing.T, c *client.Client, s *client.Session) {
 		l := takePhone(t, s, "os=ios", dirtyPhone)
 		must(t, l.MarkClean())
-		must(t, l.MarkDisabled(strings.Repeat("€", 100)))
 		must(t, s.Close(t.Context()))
 		s, err := c.OpenSession(t.Context())
+		must(t, err)
+		l = takePhone(t, s, "os=ios", cleanPhone)
+		must(t, l.MarkClean())
+		must(t, l.MarkDisabled(strings.Repeat("€", 100)))
+		must(t, s.Close(t.Context()))
+		s, err = c.OpenSession(t.Context())
 		must(t, err)
 		_, err = s.TryLock(t.Context(), "phones", client.Select("os=ios"))
 		wantFailure(t, err, client.ErrNotAcquired)
 		pool, err := c.GetPool(t.Context(), "phones")
 		must(t, err)
-		if got := fmt.Sprint(client.NamedSlots(pool.GetInventory())[1:]); got != cleanPhone {
-			t.Errorf("got %s, want %s", got, cleanPhone)
+		if got := fmt.Sprint(client.NamedSlots(pool.GetInventory())[1:]); got != dirtyPhone { // a broken device is not clean
+			t.Errorf("got %s, want %s", got, dirtyPhone)
 		}
 		must(t, c.EnableSlots(t.Context(), "phones", []string{"0", "iphone"}))
 		takePhone(t, s, "os=ios", dirtyPhone)

@@ -94,8 +94,8 @@ func TestWallClocksADayApart(t *testing.T) {
 // dated are the functions that may read the date, or pass it on, and what for. Everything else goes by Options.Clock, or measures how long
 // something takes.
 var dated = map[string]string{
+	"now":              "the present on the time axis of the history",
 	"wallMillis":       "the first token, also after a restart, and the dates in the history",
-	"history":          "the present on the time axis of the history",
 	"restore":          "the first token",
 	"refuse":           "how often the log speaks of it",
 	"WatchExpiry":      "certificates end on a date",

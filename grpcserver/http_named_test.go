@@ -3,6 +3,7 @@ package grpcserver
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -50,10 +51,15 @@ func TestHTTPNamedSlotsAreDescribedEverywhere(t *testing.T) {
 
 func TestHTTPNamedSlotsAreMarkedByEveryEnding(t *testing.T) {
 	inPhoneLab(t, func(t *testing.T, _ *running, u httpUser) {
-		for _, way := range []string{"release", "close", "batch release", "batch close"} {
-			b := u.batcher(way)
+		for i, way := range slices.Repeat([]string{"release", "close", "batch release", "batch close"}, 2) {
+			b, broken := u.batcher(fmt.Sprint(way, i)), i >= 4
 			token := b.expect(op(1, "acquire", "lock", "phones", "selector", "name=pixel"), 200, "").Token
-			ending := fields{"token": token, "clean": true, "disable": true, "why": way}
+			ending := fields{"token": token, "clean": true}
+			want := []string{`"dirty":false`}
+			if broken { // it is not clean then
+				ending["disable"], ending["why"] = true, way
+				want = []string{pixelJSON + `,"dirty":true`, `"why":"` + way + `"`}
+			}
 			switch way {
 			case "release":
 				ending["session"] = b.handle
@@ -68,7 +74,7 @@ func TestHTTPNamedSlotsAreMarkedByEveryEnding(t *testing.T) {
 				u.post("/v1/batch", all).wantParts(t, 400, "in holds")
 				b.expect(op(2, "close", "holds", []fields{ending}), 200, "")
 			}
-			u.get(phonesPool).wantParts(t, 200, `"dirty":false`, `"why":"`+way+`"`)
+			u.get(phonesPool).wantParts(t, 200, want...)
 			u.must(phonesPool+"/enable", fields{"names": []string{"pixel"}})
 		}
 	})
