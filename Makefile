@@ -223,7 +223,8 @@ $(TOOLS)/mutants:
 	@$(GO) build $(SIMFLAGS) -o $@ ./test/mutants
 
 .PHONY: releasetest compattest
-releasetest: compattest ## test: test the packages, the Go module, and compatibility with the last release
+releasetest: compattest ## test: test the packages, the Go module, and compatibility with the last release (needs Python, Node and Maven)
+	$(GO) test ./test/compat -vet=off -count 1 -v -timeout 30m -run '^TestSecuredUpgrade$$' -args -libraries
 	$(GO) test ./test/install -count 1 -v -timeout 1h -args -release
 
 compattest: ## test: test the last release's programs and Go API with today's, and open every release's data: RUN=Programs/flags

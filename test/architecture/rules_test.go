@@ -551,6 +551,10 @@ var rules = []rule{
 		pkg: "dlm/test/compat", why: "this package is tests only",
 	},
 	{
+		pkg: "dlm/test/compat/libraries/job", why: "it is built with the Go library of the last release",
+		ours: []string{"dlm/client"},
+	},
+	{
 		pkg: "dlm/test/compat/record", why: "it is built within the release that it records",
 		ours: []string{api, stubs, "dlm/grpcserver"}, theirs: []string{protobuf, grpc, grpc + "/"},
 	},

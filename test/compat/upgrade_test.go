@@ -115,7 +115,7 @@ const (
 	awaitWaiter = `for i in $(seq 6000); do dlm locks | grep -q waiting && exit; sleep 0.01; done; exit 1`
 )
 
-// job is a shell script under `dlm lock`.
+// job is a program that holds or awaits a lock, such as a shell script under `dlm lock`.
 type job struct {
 	cmd    *exec.Cmd
 	in     io.WriteCloser
@@ -132,8 +132,14 @@ func startJobOn(t *testing.T, lock, programs, servers, text string, flags ...str
 	t.Helper()
 	dlm := filepath.Join(programs, "dlm")
 	args := append([]string{"lock", lock, "--ttl", "1m", "--connect-timeout", "1m"}, flags...)
-	j := &job{cmd: exec.CommandContext(t.Context(), dlm, append(args, "--", "sh", "-c", text)...)}
-	j.cmd.Env = append(os.Environ(), "DLM="+dlm, "DLM_SERVER="+servers)
+	cmd := exec.CommandContext(t.Context(), dlm, append(args, "--", "sh", "-c", text)...)
+	cmd.Env = append(os.Environ(), "DLM="+dlm, "DLM_SERVER="+servers)
+	return launch(t, cmd)
+}
+
+func launch(t *testing.T, cmd *exec.Cmd) *job {
+	t.Helper()
+	j := &job{cmd: cmd}
 	j.cmd.Stderr = &j.stderr
 	in, err := j.cmd.StdinPipe()
 	if err != nil {
@@ -170,6 +176,6 @@ func (j *job) finish(t *testing.T) {
 	t.Helper()
 	_ = j.in.Close()
 	if err := j.cmd.Wait(); err != nil {
-		t.Fatalf("dlm lock: %v\n%s", err, &j.stderr)
+		t.Fatalf("%v: %v\n%s", j.cmd, err, &j.stderr)
 	}
 }
