@@ -186,6 +186,29 @@ public abstract class FleetRules {
   }
 
   @Test
+  void revokedWorkDelaysOnlyItsOwnPartition() throws Exception {
+    CountDownLatch finish = new CountDownLatch(1);
+    BlockingQueue<Integer> started = new LinkedBlockingQueue<>();
+    new Worker(
+        "a",
+        2,
+        partition -> {
+          started.add(partition.number());
+          sleepUntilStopped();
+          if (partition.number() == 0) {
+            finish.await();
+          }
+        });
+    try {
+      assertEquals(Set.of(0, 1), Set.of(started.take(), started.take()));
+      revoke(partitions);
+      assertEquals(1, started.take());
+    } finally {
+      finish.countDown();
+    }
+  }
+
+  @Test
   void slowWorkDelaysOnlyItsOwnPartitionAndTheCall() throws Exception {
     CountDownLatch finish = new CountDownLatch(1);
     Map<Integer, Partition> running = new ConcurrentHashMap<>();

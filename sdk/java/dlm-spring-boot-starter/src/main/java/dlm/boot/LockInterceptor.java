@@ -74,7 +74,7 @@ final class LockInterceptor implements MethodInterceptor {
       result = call.proceed();
     } catch (Throwable failure) {
       try {
-        locked.end();
+        locked.endAfterFailure();
       } catch (RuntimeException lost) {
         failure.addSuppressed(lost);
       }

@@ -40,6 +40,8 @@ import org.springframework.aot.hint.annotation.Reflective;
  *       that exception too. A transaction that begins inside the method does not know the lock,
  *       unless it enters it again.
  *   <li>If the method has thrown, a loss that shows at the release is a suppressed exception.
+ *       Without a transaction around the method, that is a plain {@link dlm.client.DlmException},
+ *       because it is unknown what was committed.
  * </ul>
  *
  * <h2>What fails the start</h2>

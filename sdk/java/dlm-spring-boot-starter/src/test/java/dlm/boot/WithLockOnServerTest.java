@@ -1,8 +1,12 @@
 package dlm.boot;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import dlm.client.Server;
+import dlm.spring.DlmLockRegistry;
+import dlm.spring.LockLostAfterCommitException;
 import java.nio.file.Path;
 import java.util.Collections;
 import java.util.concurrent.Callable;
@@ -10,6 +14,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -18,8 +23,9 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionTemplate;
 
-/** Sixty concurrent transactions that read and then write one row. */
+/** Transactions that read and then write one row, under the locks of a real server. */
 @Tag("servers")
 class WithLockOnServerTest {
   private static final int CALLS = 60;
@@ -68,6 +74,36 @@ class WithLockOnServerTest {
                 CountDownLatch allRead = new CountDownLatch(CALLS);
                 runAll(() -> accounts.withdrawWithoutLock(1, () -> meet(allRead)));
                 assertThat(Bank.balance(jdbc)).isEqualTo(100 - CALLS - 1);
+              });
+    }
+  }
+
+  @Test
+  void aLossThatOnlyTheReleaseShowsIsThrownBesideTheRegistrysEntries(@TempDir Path directory)
+      throws Exception {
+    try (Server server = new Server(directory, "");
+        Relay relay = new Relay(server.port)) {
+      Bank.application()
+          .withPropertyValues("dlm.client.servers=" + relay.address())
+          .withUserConfiguration(Transactions.class, Accounts.class)
+          .run(
+              context -> {
+                Runnable work =
+                    () -> {
+                      context.getBean(Accounts.class).withdraw(1, () -> {});
+                      Lock lock = context.getBean(DlmLockRegistry.class).obtain("account/1");
+                      lock.lock();
+                      lock.unlock();
+                    };
+                context.getBean(Bank.Manager.class).atCommit =
+                    () -> {
+                      relay.withholdUntilTheNextRequest();
+                      assertDoesNotThrow(() -> server.dlm("revoke " + Bank.LOCK));
+                    };
+                TransactionTemplate transactions = context.getBean(TransactionTemplate.class);
+                assertThatThrownBy(() -> transactions.executeWithoutResult(status -> work.run()))
+                    .isInstanceOf(LockLostAfterCommitException.class);
+                assertThat(Bank.balance(context.getBean(JdbcTemplate.class))).isEqualTo(99);
               });
     }
   }

@@ -395,6 +395,47 @@ class WithLockTest {
   }
 
   @Test
+  void aFailedCallbackDoesNotHideTheCommit() {
+    run(
+        () -> {
+          Runnable failing =
+              () -> {
+                throw new IllegalStateException("planted");
+              };
+          accounts.during(() -> afterCommit(failing));
+          manager.atCommit = () -> fake.lose(LOCK);
+          assertThatThrownBy(() -> accounts.withdraw(1, 1))
+              .hasMessage("planted")
+              .satisfies(
+                  e ->
+                      assertThat(e.getSuppressed())
+                          .singleElement()
+                          .isInstanceOf(LockLostAfterCommitException.class));
+          assertBalance(99);
+        });
+  }
+
+  @Test
+  void anInnerTransactionThatRolledBackIsNotCalledCommitted() {
+    run(
+        () -> {
+          Runnable inner =
+              () -> {
+                accounts.during(() -> fake.lose(LOCK));
+                accounts.withdraw(1, 1);
+              };
+          accounts.during(inner);
+          assertThatThrownBy(() -> accounts.withdrawWithoutTransaction(1))
+              .isInstanceOf(LockLostException.class)
+              .satisfies(
+                  e ->
+                      assertThat(e.getSuppressed())
+                          .noneMatch(LockLostAfterCommitException.class::isInstance));
+          assertBalance(100);
+        });
+  }
+
+  @Test
   void anInterruptEndsTheWaitAndIsNotLost() {
     run(
         () -> {

@@ -1,5 +1,6 @@
 package dlm.spring;
 
+import dlm.client.DlmException;
 import dlm.client.FencedLock;
 import dlm.client.Hold;
 import dlm.client.LockLostException;
@@ -8,7 +9,6 @@ import dlm.client.Loss;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Optional;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The lock around one call of a method with {@code @WithLock}. It is public only for the starter,
@@ -18,15 +18,21 @@ import org.jspecify.annotations.Nullable;
  * #enterMethod} is called inside that.
  */
 public final class LockedInvocation {
+  private enum Work {
+    /** The method has not run, or its transaction is open or was rolled back. */
+    UNCOMMITTED,
+    COMMITTED,
+    /** The method has run outside a transaction, but may have had its own. */
+    WITHOUT_TRANSACTION
+  }
+
   private final Thread owner = Thread.currentThread();
   private final String method;
   private final LockRequest request;
   private final FencedLock lock;
   private final Hold hold;
 
-  /** The method has not run, or its transaction is open or was rolled back. */
-  private volatile boolean uncommitted = true;
-
+  private volatile Work work = Work.UNCOMMITTED;
   private volatile boolean ended;
 
   /** Waits for the locks of some keys. */
@@ -47,19 +53,21 @@ public final class LockedInvocation {
           "an aspect runs " + method + " in another thread than that of its lock");
     }
     hold.check(); // the wait for a database connection may have been long
-    uncommitted = TransactionEntry.inTransaction();
-    if (uncommitted) {
-      TransactionEntry entry = TransactionEntry.add(hold, request.shared().asLock());
-      Transactions.afterOtherCommitCallbacks(() -> onCommitted(entry));
+    if (!TransactionEntry.inTransaction()) {
+      work = Work.WITHOUT_TRANSACTION;
+      return;
     }
+    work = Work.UNCOMMITTED; // an aspect may repeat the method
+    TransactionEntry.add(hold, request.shared().asLock());
+    Transactions.afterOtherCommitCallbacks(this::onCommitted);
+    Transactions.onceCommitted(() -> work = Work.COMMITTED);
   }
 
   /** A caller's transaction commits after the call has ended, so only that commit can report. */
-  private void onCommitted(@Nullable TransactionEntry entry) {
-    uncommitted = false;
-    if (ended && entry != null) {
+  private void onCommitted() {
+    if (ended) {
       try {
-        entry.release();
+        TransactionEntry.releaseAll(hold);
       } catch (LockLostException e) {
         throw new LockLostAfterCommitException(method, e.loss());
       }
@@ -73,16 +81,32 @@ public final class LockedInvocation {
    * @throws LockLostAfterCommitException after a loss otherwise
    */
   public void end() {
-    ended = true;
     Optional<Loss> loss = unlock();
     if (loss.isPresent()) {
-      throw uncommitted
-          ? new LockLostException(loss.get())
-          : new LockLostAfterCommitException(method, loss.get());
+      throw exceptionFor(loss.get());
     }
   }
 
+  /** Like {@link #end}, after the method or its transaction has thrown. */
+  public void endAfterFailure() {
+    Optional<Loss> loss = unlock();
+    if (loss.isEmpty()) {
+      return;
+    }
+    if (work == Work.WITHOUT_TRANSACTION) { // a transaction inside it may have been rolled back
+      throw new DlmException(method + " has failed, and lost its lock: " + loss.get().message());
+    }
+    throw exceptionFor(loss.get());
+  }
+
+  private DlmException exceptionFor(Loss loss) {
+    return work == Work.UNCOMMITTED
+        ? new LockLostException(loss)
+        : new LockLostAfterCommitException(method, loss);
+  }
+
   private Optional<Loss> unlock() {
+    ended = true;
     try {
       // A thread ends its entries into a lost hold if it locks that name again.
       if (lock.getHoldCount() > 0 && lock.hold().token() == hold.token()) {

@@ -4,7 +4,7 @@ import dlm.client.FencedLock;
 import dlm.client.Hold;
 import dlm.client.LockLostException;
 import java.lang.System.Logger.Level;
-import org.jspecify.annotations.Nullable;
+import java.util.Collections;
 import org.springframework.util.ClassUtils;
 
 /**
@@ -40,21 +40,35 @@ final class TransactionEntry {
   }
 
   /**
-   * Ties the thread's hold of the write lock to the current transaction. Returns null if the hold
-   * is lost, so that the transaction cannot commit.
+   * Ties the thread's hold of the write lock to the current transaction. If the hold is lost, the
+   * transaction cannot commit.
    */
-  static @Nullable TransactionEntry add(Hold written, FencedLock readLock) {
+  static void add(Hold written, FencedLock readLock) {
     if (written.isHeld()) {
       try {
-        TransactionEntry entry = new TransactionEntry(readLock);
-        Transactions.register(() -> throwIfLost(entry.hold), entry::end);
-        return entry;
+        Transactions.register(new TransactionEntry(readLock));
+        return;
       } catch (LockLostException justLost) {
         // The commit reports it.
       }
     }
-    Transactions.register(() -> throwIfLost(written), () -> {});
-    return null;
+    Transactions.beforeCommit(() -> throwIfLost(written));
+  }
+
+  /**
+   * Ends all entries of the current transaction into a hold, and throws if that was lost. Only the
+   * last of them sends the release, which may be the first to show the loss.
+   */
+  static void releaseAll(Hold hold) {
+    for (TransactionEntry entry : Transactions.entries()) {
+      if (!Collections.disjoint(entry.hold.tokens().entrySet(), hold.tokens().entrySet())) {
+        entry.release();
+      }
+    }
+  }
+
+  void check() {
+    throwIfLost(hold);
   }
 
   private static void throwIfLost(Hold hold) {
@@ -66,7 +80,7 @@ final class TransactionEntry {
   }
 
   /** Ends the entry, once. It throws if the hold was lost. */
-  void release() {
+  private void release() {
     if (released) {
       return;
     }
@@ -79,7 +93,7 @@ final class TransactionEntry {
     throwIfLost(hold); // an unlock that is not the last one does not look
   }
 
-  private void end() {
+  void end() {
     try {
       release();
     } catch (LockLostException e) {

@@ -1,5 +1,6 @@
 package dlm.spring;
 
+import java.util.List;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
@@ -35,19 +36,58 @@ final class Transactions {
         });
   }
 
-  /** Runs two actions for the current transaction. If the first one throws, that rolls back. */
-  static void register(Runnable beforeCommit, Runnable afterCompletion) {
+  /** Runs an action if the current transaction commits, even if another callback has thrown. */
+  static void onceCommitted(Runnable action) {
+    TransactionSynchronizationManager.registerSynchronization(
+        new TransactionSynchronization() {
+          @Override
+          public void afterCompletion(int status) {
+            if (status == STATUS_COMMITTED) {
+              action.run();
+            }
+          }
+        });
+  }
+
+  /** Runs a check before the current transaction's commit. If it throws, that rolls back. */
+  static void beforeCommit(Runnable check) {
     TransactionSynchronizationManager.registerSynchronization(
         new TransactionSynchronization() {
           @Override
           public void beforeCommit(boolean readOnly) {
-            beforeCommit.run();
-          }
-
-          @Override
-          public void afterCompletion(int status) {
-            afterCompletion.run();
+            check.run();
           }
         });
+  }
+
+  /** Checks an entry before the current transaction's commit, and ends it after the completion. */
+  static void register(TransactionEntry entry) {
+    TransactionSynchronizationManager.registerSynchronization(new Registration(entry));
+  }
+
+  /** Returns the entries of the current transaction. */
+  static List<TransactionEntry> entries() {
+    return TransactionSynchronizationManager.getSynchronizations().stream()
+        .filter(Registration.class::isInstance)
+        .map(registration -> ((Registration) registration).entry)
+        .toList();
+  }
+
+  private static final class Registration implements TransactionSynchronization {
+    private final TransactionEntry entry;
+
+    Registration(TransactionEntry entry) {
+      this.entry = entry;
+    }
+
+    @Override
+    public void beforeCommit(boolean readOnly) {
+      entry.check();
+    }
+
+    @Override
+    public void afterCompletion(int status) {
+      entry.end();
+    }
   }
 }

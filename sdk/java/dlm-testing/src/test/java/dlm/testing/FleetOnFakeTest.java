@@ -14,8 +14,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.logging.Logger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -89,11 +91,20 @@ class FleetOnFakeTest extends FleetRules {
           finish.await();
         });
     Partition old = started.take();
-    fake.loseClient("a");
-    until(() -> fake.holders(partitions).equals(List.of("a")));
-    Thread.sleep(200); // gives a wrong start its chance
-    assertNull(started.peek());
-    finish.countDown();
+    List<String> logged = new CopyOnWriteArrayList<>();
+    Logger logger = Logger.getLogger("dlm");
+    logger.setFilter(record -> logged.add(record.getMessage()));
+    try {
+      fake.loseClient("a");
+      until(() -> fake.holders(partitions).equals(List.of("a")));
+      String warning = "partition 0 of \"" + name + "\" waits for work";
+      until(() -> logged.stream().anyMatch(line -> line.contains(warning)));
+      Thread.sleep(200); // gives a wrong start its chance
+      assertNull(started.peek());
+    } finally {
+      logger.setFilter(null);
+      finish.countDown();
+    }
     assertTrue(started.take().token() > old.token());
   }
 

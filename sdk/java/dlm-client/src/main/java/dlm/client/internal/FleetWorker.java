@@ -158,7 +158,7 @@ final class FleetWorker implements FleetPlan.Actions {
     await(
         client.lookupAsync(name + "/members"),
         () -> true,
-        state -> plan.onMembers(tokensOf(state)),
+        state -> plan.onMembers(tokensOf(state), now()),
         () -> plan.onLookupFailed(now()));
   }
 
@@ -229,6 +229,12 @@ final class FleetWorker implements FleetPlan.Actions {
   public void start(long seat) {
     requireNonNull(threads.get(seat)).start();
     acquires.remove(seat); // only now, because the JVM may have no further thread
+  }
+
+  @Override
+  public void reportDelay(int partition) {
+    String subject = "partition " + partition + " of \"" + name + "\"";
+    loop.warn(subject + " waits for work that has outlived its lease");
   }
 
   @Override

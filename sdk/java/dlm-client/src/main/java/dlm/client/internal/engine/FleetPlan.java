@@ -31,6 +31,9 @@ public final class FleetPlan {
 
     void start(long seat);
 
+    /** Says that a partition's work starts only when that of an earlier seat has ended. */
+    void reportDelay(int partition);
+
     /** Tells the work to stop. Its partition is released when it has returned. */
     void stop(long seat);
   }
@@ -60,6 +63,9 @@ public final class FleetPlan {
 
   private long lookupBegan = -FOREVER;
 
+  /** The intervals count from here, so that a slow cluster gets fewer lookups. */
+  private long lookupEnded = -FOREVER;
+
   public FleetPlan(int partitions, Actions actions, long now) {
     this.partitions = partitions;
     this.actions = actions;
@@ -82,8 +88,9 @@ public final class FleetPlan {
   }
 
   /** Takes the tokens of the members that are not revoked. */
-  public void onMembers(List<Long> members) {
+  public void onMembers(List<Long> members, long now) {
     lookingUp = false;
+    lookupEnded = now;
     if (members.contains(token)) { // otherwise the loss of the membership will follow
       long rank = members.stream().filter(other -> other < token).count();
       long count = members.size();
@@ -127,7 +134,7 @@ public final class FleetPlan {
     if (outdated) {
       return lookupBegan + LEAST_LOOKUP_GAP;
     }
-    return lookupBegan + (watchFails ? PAUSE : LOOKUP_GAP_AT_REST);
+    return lookupEnded + (watchFails ? PAUSE : LOOKUP_GAP_AT_REST);
   }
 
   /** Renews the watch only now, so that a burst of changes costs no more watches than lookups. */

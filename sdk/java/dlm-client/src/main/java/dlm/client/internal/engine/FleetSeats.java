@@ -65,6 +65,8 @@ public final class FleetSeats {
   private void startIfFree(Seat seat) {
     if (working.putIfAbsent(seat.partition, seat.id) == null) {
       actions.start(seat.id);
+    } else {
+      actions.reportDelay(seat.partition);
     }
   }
 

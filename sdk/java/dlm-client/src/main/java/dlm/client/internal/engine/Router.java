@@ -306,11 +306,17 @@ public final class Router {
       String message = describeFailures();
       boolean tls = failure.kind() == Disconnect.Kind.TLS;
       engine.failUnserved(
-          () ->
-              tls
-                  ? new TlsException(message)
-                  : new AccessDeniedException(message + adviceFor(dial)));
+          () -> tls ? new TlsException(message) : denial(message + adviceFor(dial)));
     }
+  }
+
+  /** It tells an expired JWT by the servers' messages, because only a leader marks that refusal. */
+  private static AccessDeniedException denial(String message) {
+    AccessDeniedException denial = new AccessDeniedException(message);
+    if (message.contains("no open session uses it")) {
+      denial.initCause(new ExpiredToken());
+    }
+    return denial;
   }
 
   /** The server's own advice names only the flags of the command. */

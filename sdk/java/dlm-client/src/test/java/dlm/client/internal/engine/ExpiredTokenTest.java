@@ -27,6 +27,32 @@ class ExpiredTokenTest {
             .setIndex(1)
             .setSessionDeadline(1);
     world.denial = (dial, request) -> request.hasAcquire() ? Optional.of(denied) : Optional.empty();
+    assertDenied(world, expired);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"0, false", "1, true"})
+  void soDoesTheDenialOfASession(long limit, boolean expired) {
+    Simulation world = new Simulation(1, 64);
+    Answer.Builder denied = Answer.newBuilder().setReason(Reason.REASON_DENIED).setLimit(limit);
+    world.denial = (dial, request) -> Optional.of(denied.setKey(request.getOpen().getKey()));
+    assertDenied(world, expired);
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "'the token expired at noon, and no open session uses it', 41, true",
+    "'the token expired at noon, and no open session uses it', '', true",
+    "the token is unknown, '', false"
+  })
+  void soDoesTheRefusalOfAConnection(String message, String markedBy, boolean expired) {
+    Simulation world = new Simulation(1, 64);
+    world.refusal =
+        dial -> Optional.of(new Disconnect(Disconnect.Kind.UNAUTHENTICATED, message, markedBy));
+    assertDenied(world, expired);
+  }
+
+  private static void assertDenied(Simulation world, boolean expired) {
     var call = world.acquire(Acquire.newBuilder().setLock("a"), 0, FOREVER);
     Throwable failure = assertThrows(CompletionException.class, () -> world.await(call)).getCause();
     assertInstanceOf(AccessDeniedException.class, failure);

@@ -174,6 +174,15 @@ class FleetPlanTest {
   }
 
   @Example
+  void theIntervalCountsFromTheEndOfALookup() {
+    ModelFleet fleet = new ModelFleet(1);
+    ModelFleet.Worker worker = fleet.add(SECOND, 0);
+    worker.watchHangs = true;
+    fleet.run(10 * SECOND);
+    assertEquals(List.of(2 * SECOND, 9 * SECOND), worker.lookups);
+  }
+
+  @Example
   void aSmallerShareCancelsAcquiresBeforeItStopsWork() {
     ModelFleet fleet = new ModelFleet(12);
     ModelFleet.Worker slow = fleet.add(LATENCY, 60 * SECOND);

@@ -238,7 +238,7 @@ final class ModelFleet {
                   if (fails) {
                     plan.onLookupFailed(now);
                   } else {
-                    plan.onMembers(tokens);
+                    plan.onMembers(tokens, now);
                   }
                 });
           });
@@ -304,6 +304,9 @@ final class ModelFleet {
       assertTrue(working.put(claim.slot, claim) == null, "a partition runs twice in one worker");
       starts++;
     }
+
+    @Override
+    public void reportDelay(int partition) {}
 
     @Override
     public void stop(long seat) {
