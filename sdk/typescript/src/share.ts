@@ -30,6 +30,8 @@ export interface Effects<H> {
   /** `onReturn` follows. */
   startWork(partition: number, hold: H): void;
   stopWork(partition: number, hold: H): void;
+  /** The partition's work starts only when that under an earlier hold has returned. */
+  reportDelay(partition: number): void;
 }
 
 /** The partitions of one worker. Call `advance` after each change, and at the moment that it returns. */
@@ -111,7 +113,7 @@ export class Share<H> {
   }
 
   #start(partition: number): void {
-    if (this.#working.has(partition)) return;
+    if (this.#working.has(partition)) return this.effects.reportDelay(partition);
     const hold = this.#held.get(partition)!;
     this.#working.set(partition, hold);
     this.effects.startWork(partition, hold);

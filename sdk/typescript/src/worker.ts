@@ -21,7 +21,8 @@ import type { Watch } from "./watch.js";
 
 export const MOST_PARTITIONS = 2 ** 31 - 1; // every language can number them
 const WARNING_GAP = 10_000; // between equal warnings; a lost session takes all partitions with it
-const EXPIRED = /^the token of ".*" (may have )?expired/; // in a batch, only the message tells it from a missing permission
+// Only the message tells these from a missing permission. The second refuses a JWT without a session.
+const EXPIRED = /^the token of ".*" (may have )?expired|no open session uses it/;
 const FINAL = [AccessDeniedError, ClusterMismatchError, InvalidArgumentError, ServerTooOldError, TlsError];
 
 /** Reports whether repeating cannot cure an error. Running work must outlast an outage of the token's issuer. */
@@ -66,7 +67,7 @@ export class Worker implements Effects<Hold> {
     ttlMs: number | undefined,
     private readonly work: (partition: number, lock: PartitionLock) => unknown,
   ) {
-    this.#forMembership = requestOf([`${name}/members`], { permits: partitions, ttlMs }, true);
+    this.#forMembership = requestOf([`${name}/members`], { permits: partitions, ttlMs }, false);
     this.#forPartition = requestOf([`${name}/partitions`], { permits: partitions, ttlMs }, true);
   }
 
@@ -231,6 +232,10 @@ export class Worker implements Effects<Hold> {
 
   startWork(partition: number, hold: Hold): void {
     soon(() => void this.#work(partition, hold));
+  }
+
+  reportDelay(partition: number): void {
+    warn(`partition ${partition} of "${this.name}" waits for work that has outlived its lease`);
   }
 
   stopWork(partition: number, hold: Hold): void {

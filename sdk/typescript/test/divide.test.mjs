@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
@@ -122,6 +123,7 @@ test("after the loss of one partition, its new work waits for the old", async (t
   fake.lose("orders/partitions", { slot: 1 });
   assert.deepEqual([...fleet.running].map(({ lock }) => lock.held()), [true, false, true]);
   await eventually(() => fake.holders("orders/partitions").length === 3);
+  await eventually(() => warnings.some(({ message }) => message.includes('partition 1 of "orders" waits for work')));
   assert.equal(fleet.starts, 0);
   fleet.stuck.clear();
   await fleet.expect(1, { a: 3 });
@@ -194,6 +196,50 @@ test("an expired token is outlasted, and a missing permission is not", async (t)
   await fleet.expect(1, { a: 1 });
 });
 
+test("an expired token without a session is outlasted", async (t) => {
+  const site = new Site();
+  const fleet = new Fleet(t, { client: () => new Client({ servers: site.address, tokenFile: site.tokenFile }) }, "job/fleet", 1);
+  t.after(() => site.close());
+  await site.open();
+  site.write({ lifetime: -3600 });
+  const worker = fleet.join("a");
+  t.after(() => worker.client.close());
+  await eventually(() => worker.settled || warnings.some(({ message }) => /will try again: .*no open session uses it/.test(message)));
+  assert(!worker.settled);
+  site.write();
+  await fleet.expect(1, { a: 1 });
+});
+
+test("an expired access token without a session is outlasted", async (t) => {
+  const site = new Site();
+  const tokenFile = `${site.directory}/access`;
+  const fleet = new Fleet(t, { client: () => new Client({ servers: site.address, tokenFile }) }, "job/access", 1);
+  t.after(() => site.close());
+  await site.open();
+  site.dlm("rights", "token", "admin", "--file", tokenFile, "--expires", "2s");
+  await eventually(async () => !(await site.mayRead(readFileSync(tokenFile, "utf8").trim())));
+  const worker = fleet.join("a");
+  t.after(() => worker.client.close());
+  await eventually(() => worker.settled || warnings.some(({ message }) => /"job\/access" will try again: .*expired at/.test(message)));
+  assert(!worker.settled);
+});
+
+test("revoked work delays only its own partition", async (t) => {
+  const [client, controller, starts] = [real.client("a"), new AbortController(), []];
+  const aborted = (signal) => signal.aborted || once(signal, "abort");
+  const call = client.divide("slow", { partitions: 2, ttlMs: 12_000, signal: controller.signal }, async (partition, lock) => {
+    starts.push({ partition, token: lock.token });
+    await aborted(partition === 0 ? controller.signal : lock.signal);
+  });
+  t.after(() => controller.abort());
+  await eventually(() => starts.length === 2);
+  for (const { token } of [...starts]) server.dlm("revoke", "slow/partitions", "--token", String(token));
+  await eventually(() => starts.length === 3);
+  assert.equal(starts[2].partition, 1);
+  controller.abort();
+  await call;
+});
+
 test("work starts again after the pause, under the same hold, also with fake timers", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const [tokens, controller] = [[], new AbortController()];
@@ -248,12 +294,16 @@ test("a worker at rest on the fake keeps no process running", async (t) => {
   assert.deepEqual(await output(t, body), ["working\n", 0]);
 });
 
-test("work is told to stop by the stop margin", async (t) => {
+test("work is told to stop by the stop margin, which does not end the membership", async (t) => {
   const fleet = new Fleet(t, real, "margin", 1);
   const { client } = fleet.join("a", { ttlMs: 600_000 });
   await fleet.expect(1, { a: 1 });
   const [[{ lock }], plain] = [fleet.running, await client.acquire("margin", { ttlMs: 600_000 })];
+  const members = async () => (await client.lookup("margin/members")).holders.map(({ token }) => token);
+  const before = await members();
   while (lock.held()) skipped += 1000; // no renewal can come in between
   assert(plain.held());
   await plain.release();
+  await fleet.expect(1, { a: 1 });
+  assert.deepEqual(await members(), before);
 });

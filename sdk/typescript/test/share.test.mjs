@@ -217,6 +217,8 @@ class Worker {
     this.runs.set(partition, claim);
   }
 
+  reportDelay() {}
+
   stopWork(_, claim) {
     this.fleet.at(this.fleet.now + this.fleet.draw(this.stopping), () => this.step(() => this.returnFrom(claim)));
   }
@@ -279,7 +281,8 @@ test("drawn fleets", () => {
 function recorded(due) {
   const [holds, calls] = [[..."abcde"], []];
   const record = (what) => (subject) => calls.push(`${what} ${subject}`);
-  const share = new Share({ ask: () => holds.shift(), release: record("release"), startWork: record("start"), stopWork: record("stop") });
+  const work = { startWork: record("start"), stopWork: record("stop"), reportDelay() {} };
+  const share = new Share({ ask: () => holds.shift(), release: record("release"), ...work });
   share.due = due;
   share.advance(0);
   return { share, calls };
