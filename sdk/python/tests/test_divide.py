@@ -18,7 +18,7 @@ from harness import Server, eventually
 from oidc import Site
 
 import dlm
-from dlm import _background, _clock
+from dlm import _background, _clock, _worker
 
 logging.getLogger("dlm").setLevel(logging.ERROR)
 
@@ -143,9 +143,11 @@ class Threads(unittest.TestCase):
         self.join("a", 3)
         self.expect(a=3)
         self.ledger.stuck.add("a")
-        self.fake.lose(self.partitions, slot=1)
-        self.assertEqual([self.ledger.running["a", p].held() for p in range(3)], [True, False, True])
-        eventually(lambda: len(self.fake.holders(self.partitions)) == 3)
+        with mock.patch.object(_background, "warn") as warn:
+            self.fake.lose(self.partitions, slot=1)
+            self.assertEqual([self.ledger.running["a", p].held() for p in range(3)], [True, False, True])
+            eventually(lambda: len(self.fake.holders(self.partitions)) == 3)
+            eventually(lambda: f"partition 1 of {self.name!r} waits for work" in str(warn.mock_calls))
         self.assertEqual(self.ledger.starts, [])
         self.ledger.stuck.clear()
         self.expect(1, a=3)
@@ -305,6 +307,14 @@ def one_partition(client: dlm.Client, name: str, ttl: float | None = None) -> It
         call.result(60)
 
 
+@contextlib.contextmanager
+def own_clock() -> Iterator[mock.Mock]:
+    """Replaces only this thread's clock. Another would go on sleeping until a time that it has seen."""
+    real, own, thread = _clock.now, mock.Mock(return_value=_clock.now()), threading.get_ident()
+    with mock.patch.object(_clock, "now", lambda: own() if threading.get_ident() == thread else real()):
+        yield own
+
+
 class Holds(unittest.TestCase):
     def test_work_cannot_release(self) -> None:
         with one_partition(dlm.testing.Fake().client(), "kept") as holds:
@@ -315,11 +325,67 @@ class Holds(unittest.TestCase):
     def test_stop_margin(self) -> None:
         with dlm.Client(server.address) as client, one_partition(client, "margin", ttl=600) as holds:
             hold, plain = holds.get(timeout=60), client.lock("margin", ttl=600).take()
-            with server.paused(), mock.patch.object(_clock, "now", return_value=_clock.now()) as now:
+            with server.paused(), own_clock() as now:
                 while hold.held():
                     now.return_value += 1
                 now.return_value += 8
                 self.assertTrue(plain.held())
+
+    def test_membership_has_no_stop_margin(self) -> None:
+        def record(*args: Any) -> Any:
+            acquires.append(new_hold(*args))
+            return acquires[-1]
+
+        acquires: list[Any] = []
+        new_hold = _worker.Hold
+        with (
+            mock.patch.object(_worker, "Hold", record),
+            dlm.Client(server.address) as client,
+            one_partition(client, "member", ttl=600) as holds,
+        ):
+            hold, membership = holds.get(timeout=60), acquires[0]
+            with server.paused(), own_clock() as now:
+                while hold.held():
+                    now.return_value += 1
+                self.assertTrue(membership.held())
+
+    def test_revoked_work_delays_only_its_own_partition(self) -> None:
+        def work(partition: int, hold: dlm.Hold) -> None:
+            starts.put((partition, hold.token))
+            hold.lost.wait()
+            if partition == 0:
+                stop.wait()
+
+        starts, stop = queue.Queue[tuple[int, int]](), threading.Event()
+        with dlm.Client(server.address) as client:
+            call = in_thread(lambda: client.divide("slow", 2, work, ttl=12, stop=stop))
+            try:
+                for _, token in sorted(starts.get(timeout=60) for _ in range(2)):
+                    server.dlm("revoke", "slow/partitions", "--token", str(token))
+                self.assertEqual(starts.get(timeout=60)[0], 1)
+            finally:
+                stop.set()
+                call.result(60)
+
+    def test_expired_token_without_a_session_is_outlasted(self) -> None:
+        with Site() as site, dlm.Client(site.address, token_file=site.token_file) as client:
+            site.write(site.issuer.token(-3600))
+            with mock.patch.object(_background, "warn") as warn, one_partition(client, "job/fleet") as holds:
+                eventually(lambda: "no open session uses it" in str(warn.mock_calls))
+                site.write(site.issuer.token())
+                self.assertTrue(holds.get(timeout=60).held())
+
+    def test_expired_access_token_without_a_session_is_outlasted(self) -> None:
+        with Site() as site:
+            file = site.directory / "access"
+            site.dlm("rights", "token", "admin", "--file", file, "--expires", "2s")
+            eventually(lambda: not site.may_read(file.read_text().strip()))
+            with (
+                dlm.Client(site.address, token_file=file) as client,
+                mock.patch.object(_background, "warn") as warn,
+                one_partition(client, "job/fleet"),
+            ):
+                eventually(lambda: "expired at" in str(warn.mock_calls))
 
     def test_expired_token_is_outlasted_and_missing_permission_is_not(self) -> None:
         with Site() as site, dlm.Client(site.address, token_file=site.token_file) as client:

@@ -205,6 +205,9 @@ class Worker:
         self.fleet.on_start(claim)
         self.runs[partition] = claim
 
+    def report_delay(self, partition: int) -> None:
+        assert partition in self.runs
+
     def stop_work(self, partition: int) -> None:
         claim = self.runs[partition]
         done = self.fleet.now + self.fleet.random.uniform(0, self.stopping)
@@ -290,7 +293,8 @@ class Decisions(unittest.TestCase):
         self.assertEqual(share.advance(10), 10 + PAUSE)
         share.on_return(0, 10)
         call = mock.call
-        want = [call.release("c"), call.stop_work(0), call.release("a"), call.start_work(0, "b")]
+        want = [call.release("c"), call.stop_work(0), call.report_delay(0)]
+        want += [call.release("a"), call.start_work(0, "b")]
         self.assertEqual(effects.mock_calls, want)
 
     def test_oldest_members_get_the_remainder(self) -> None:

@@ -40,6 +40,9 @@ class Effects(Protocol[H]):
     def start_work(self, partition: int, hold: H) -> None:
         """`on_return` follows."""
 
+    def report_delay(self, partition: int) -> None:
+        """The partition's work starts only when that under an earlier hold has returned."""
+
     def stop_work(self, partition: int) -> None: ...
 
 
@@ -116,7 +119,9 @@ class Share(Generic[H]):
         return math.inf
 
     def _start(self, partition: int) -> None:
-        if partition not in self._working:
+        if partition in self._working:
+            self._effects.report_delay(partition)
+        else:
             hold = self._working[partition] = self._held[partition]
             self._effects.start_work(partition, hold)
 

@@ -23,8 +23,8 @@ from ._share import PAUSE, Lookups, Share, share_of
 
 _MOST_PARTITIONS = 2**31 - 1  # every language can number them
 _WARNING_GAP = 10.0  # between equal warnings; a lost session takes all partitions with it
-# In a batch, only the message tells this denial from a missing permission.
-_EXPIRED = re.compile(r'the token of ".*" (may have )?expired')
+# Only the message tells these from a missing permission. The second refuses a JWT without a session.
+_EXPIRED = re.compile(r'^the token of ".*" (may have )?expired|no open session uses it')
 
 
 def _is_final(error: BaseException) -> bool:
@@ -32,7 +32,7 @@ def _is_final(error: BaseException) -> bool:
     if not isinstance(error, Error) or error.reason in ("closed", "client_closed"):
         return True
     if isinstance(error, AccessDenied):
-        return not _EXPIRED.match(str(error))  # running work must outlast an outage of the issuer
+        return not _EXPIRED.search(str(error))  # running work must outlast an outage of the issuer
     return isinstance(error, TLSError | ClusterMismatch | InvalidArgument | ServerTooOld)
 
 
@@ -110,8 +110,8 @@ class Worker:
         check_range("partitions", partitions, 1, _MOST_PARTITIONS)
         self.name, self._count, self._backend, self._caller = name, partitions, backend, caller
         self._for_membership, self._for_partition = (
-            Request(lock, ttl, {"mode": "shared", "permits": partitions, "weight": 1}, None, leads=True)
-            for lock in (f"{name}/members", f"{name}/partitions")
+            Request(lock, ttl, {"mode": "shared", "permits": partitions, "weight": 1}, None, leads=has_margin)
+            for lock, has_margin in ((f"{name}/members", False), (f"{name}/partitions", True))
         )
         self.leaving = False
         self.done: Promise[None] = Promise()
@@ -287,6 +287,9 @@ class Worker:
     def start_work(self, partition: int, hold: Hold) -> None:
         self._runs[partition] = Run(self, partition, hold)
         self._tell(self._runs[partition])
+
+    def report_delay(self, partition: int) -> None:
+        _background.warn(f"partition {partition} of {self.name!r} waits for work that has outlived its lease")
 
     def stop_work(self, partition: int) -> None:
         run = self._runs[partition]
