@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -120,8 +119,7 @@ func isIncurable(err error) bool {
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
-// refusesExpiredJWT goes by the message, because only a leader marks that refusal.
-func refusesExpiredJWT(e *ServerError) bool { return strings.Contains(e.Detail(), refusal.UnusedText) }
+func refusesExpiredJWT(e *ServerError) bool { return refusal.IsExpiry(e.Err) }
 
 // sleep waits for d, or until ctx ends.
 func sleep(ctx context.Context, d time.Duration) {

@@ -3,8 +3,12 @@ package grpcserver
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
+
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/status"
 
 	"dlm/client"
 	mark "dlm/internal/refusal"
@@ -26,6 +30,21 @@ func (c *oidcCluster) expectMark(what, token string, want bool) {
 					c.Fatalf("%s, over %s: marked is not %v", what, protocol, want)
 				}
 			}
+		}
+	}
+}
+
+func TestEveryMemberSaysThatATokenHasOnlyExpired(t *testing.T) {
+	c := startOIDC(t)
+	expired := c.token(map[string]any{"exp": time.Now().Add(-time.Hour).Unix()})
+	for _, address := range c.addresses {
+		_, err := callerOverRaw(timeout(t), address, c.tlsAs(""), expired)
+		isUnmarkedExpiry := func(detail any) bool {
+			info, _ := detail.(*errdetails.ErrorInfo)
+			return info.GetDomain() == "dlm" && info.GetReason() == "EXPIRED"
+		}
+		if !slices.ContainsFunc(status.Convert(err).Details(), isUnmarkedExpiry) {
+			t.Errorf("%s refuses without the reason EXPIRED: %v", address, err)
 		}
 	}
 }

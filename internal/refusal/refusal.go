@@ -12,13 +12,31 @@ import (
 
 const (
 	domain        = "dlm"
+	expired       = "EXPIRED"
 	expiredUnused = "EXPIRED_UNUSED"
 	clusterKey    = "cluster"
 )
 
-// UnusedText is in the message of that refusal, with or without the mark. The fleets of all client
-// libraries look for it, so it must not change.
-const UnusedText = "no open session uses it"
+// WithExpiry says that a new token would cure a refusal. Unlike the mark, any member may say so, and
+// it ends no session.
+func WithExpiry(refused *status.Status) *status.Status {
+	detailed, err := refused.WithDetails(&errdetails.ErrorInfo{Domain: domain, Reason: expired})
+	if err != nil {
+		return refused
+	}
+	return detailed
+}
+
+// IsExpiry reports whether an error has the detail of WithExpiry, or the mark.
+func IsExpiry(err error) bool {
+	for _, detail := range status.Convert(err).Details() {
+		info, _ := detail.(*errdetails.ErrorInfo)
+		if info.GetDomain() == domain && (info.GetReason() == expired || info.GetReason() == expiredUnused) {
+			return true
+		}
+	}
+	return false
+}
 
 // MarkUnused adds the mark to a gRPC status error. The cluster's ID is in hexadecimal.
 func MarkUnused(refused error, cluster string) error {

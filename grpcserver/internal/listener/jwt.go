@@ -89,7 +89,11 @@ func (r jwtRefusal) Error() string { return r.GRPCStatus().String() }
 func (r jwtRefusal) Unwrap() error { return r.cause }
 
 func (r jwtRefusal) GRPCStatus() *status.Status {
-	return status.Newf(codes.Unauthenticated, "this server refuses the client: %v", r.cause)
+	refused := status.Newf(codes.Unauthenticated, "this server refuses the client: %v", r.cause)
+	if errors.Is(r.cause, oidc.ErrUnused) {
+		return refusal.WithExpiry(refused)
+	}
+	return refused
 }
 
 // lookUpAndMark is lookUp, but marks the refusal of an expired token that no session uses. Clients end

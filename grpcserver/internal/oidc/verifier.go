@@ -15,7 +15,6 @@ import (
 
 	"dlm/core"
 	"dlm/internal/acl"
-	"dlm/internal/refusal"
 )
 
 const (
@@ -43,7 +42,9 @@ func (e undecidedError) GRPCStatus() *status.Status {
 
 // ErrUnused is part of the refusal of an expired token that no session in this member's lock table
 // remembers. A token of a former audience or issuer's address counts as expired.
-var ErrUnused = errors.New(refusal.UnusedText)
+//
+// The fleets of the Python, TypeScript and Java libraries look for this text, so it must not change.
+var ErrUnused = errors.New("no open session uses it")
 
 // A Verifier authenticates JWTs. It is safe for concurrent use.
 type Verifier struct {
