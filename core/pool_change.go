@@ -86,11 +86,12 @@ func checkReasonFields(m *dlmv1.ChangePool) rejection {
 		return invalid("a change takes either slots, a selector or the whole pool")
 	case m.Selector == "":
 		return rejection{}
-	case !enables && m.Kind != dlmv1.ChangePool_KIND_DISABLE:
-		return invalid("%v takes no selector", m.Kind)
 	}
 	if err := inventory.Selector(m.Selector).Check(); err != nil {
 		return invalid("%v", err)
+	}
+	if !enables && m.Kind != dlmv1.ChangePool_KIND_DISABLE {
+		return invalid("%v takes no selector", m.Kind)
 	}
 	return rejection{}
 }
