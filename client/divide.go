@@ -22,7 +22,7 @@ import (
 //
 // The context passed to f is cancelled when the partition has to move, when Divide is about to return,
 // and for the reasons of [Session.Lead]. If f returns before that, it is called again after a second,
-// under the same hold. One call of Divide never runs f twice at once for the same partition.
+// under the same hold. A client never works twice at once on the same partition.
 //
 // A join or a leave is balanced within about a second, plus the time that f needs to stop, and moves
 // only as many partitions as balance requires. A caller that dies keeps its share until its lease
@@ -38,14 +38,15 @@ import (
 // While its token has expired, a caller keeps its partitions but gets no further ones. Those that are due
 // to it stay idle until it has a new token. If its session ends meanwhile, it joins again with the new one.
 //
-// The locks are name+"/members" and name+"/partitions". To leave gracefully, cancel ctx and wait for
-// Divide before you call [Client.Close], which gives f only a second.
+// The locks are name+"/members" and name+"/partitions", which nothing else may acquire.
+// To leave gracefully, cancel ctx and wait for Divide before you call [Client.Close], which gives f
+// only a second.
 func (c *Client) Divide(
 	ctx context.Context, name string, n int, f func(ctx context.Context, partition int, l *Lock) error,
 ) error {
 	err := checkFleet(name, n, f)
 	if err == nil {
-		w := &worker{c: c, name: name, n: n, work: f, running: map[int]chan struct{}{}}
+		w := &worker{c: c, name: name, n: n, work: f}
 		err = w.run(ctx)
 	}
 	return fmt.Errorf("client: divide %q: %w", name, err)
@@ -74,9 +75,12 @@ type worker struct {
 
 	stop       context.CancelCauseFunc // ends the call
 	goroutines sync.WaitGroup
+}
 
-	mu      sync.Mutex
-	running map[int]chan struct{} // by partition; closed when its work has returned for good
+// partitionKey identifies a partition among all fleets of a client.
+type partitionKey struct {
+	fleet     string
+	partition int
 }
 
 // run joins the fleet again after each loss of the membership, and returns why it has stopped.
@@ -161,31 +165,24 @@ func isEndOf(ctx context.Context, err error) bool {
 	return ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx)))
 }
 
-// enter waits for earlier work on the partition, which may have outlived its lease. It returns nil if
-// ctx ends first.
+// enter waits for earlier work on the partition, which may have outlived its lease. That may belong to
+// another call, because all calls of a client share its session. It returns nil if ctx ends first.
 func (w *worker) enter(ctx context.Context, partition int) (leave func()) {
-	own := make(chan struct{})
+	key, own := partitionKey{w.name, partition}, make(chan struct{})
 	for {
-		w.mu.Lock()
-		earlier := w.running[partition]
-		if earlier == nil {
-			w.running[partition] = own
-		}
-		w.mu.Unlock()
-		if earlier == nil {
+		earlier, isRunning := w.c.fleetWork.LoadOrStore(key, own)
+		if !isRunning {
 			break
 		}
 		w.c.fleetLog.Warn("dlm: a partition waits for work that has outlived its lease", "fleet", w.name, "partition", partition)
 		select {
-		case <-earlier:
+		case <-earlier.(chan struct{}):
 		case <-ctx.Done():
 			return nil
 		}
 	}
 	return func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		delete(w.running, partition)
+		w.c.fleetWork.Delete(key)
 		close(own)
 	}
 }

@@ -95,6 +95,44 @@ func TestFleetFollowsJoinsLeavesAndLosses(t *testing.T) {
 	})
 }
 
+func TestTwoCallsOfOneClientDoNotOverlap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := dlmtest.Start(t)
+		c := server.Client(quiet())
+		first, leave := context.WithCancel(t.Context())
+		second, stop := context.WithCancel(t.Context())
+		slow, finish := context.WithCancel(t.Context())
+		var calls sync.WaitGroup
+		defer calls.Wait()
+		defer stop()
+		defer finish()
+		var starts atomic.Int64
+		for _, ctx := range []context.Context{first, second} {
+			calls.Go(func() {
+				_ = c.Divide(ctx, "orders", 1, func(ctx context.Context, _ int, _ *client.Lock) error {
+					starts.Add(1)
+					<-ctx.Done()
+					<-slow.Done()
+					return nil
+				})
+			})
+			time.Sleep(time.Second)
+		}
+		server.Revoke("orders/partitions", "a test")
+		time.Sleep(time.Second)
+		leave()
+		time.Sleep(2 * time.Minute)
+		if n := starts.Load(); n != 1 {
+			t.Errorf("%d works run at once", n)
+		}
+		finish()
+		time.Sleep(2 * time.Second)
+		if n := starts.Load(); n != 2 {
+			t.Errorf("the partition has started %d times, want 2", n)
+		}
+	})
+}
+
 func TestRevokedWorkDelaysOnlyItsOwnPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := dlmtest.Start(t)
