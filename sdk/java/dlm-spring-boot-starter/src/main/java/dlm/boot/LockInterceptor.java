@@ -40,9 +40,12 @@ final class LockInterceptor implements MethodInterceptor {
   /** Lazy, because a post-processor's dependencies miss other post-processors. No type is named. */
   private final Supplier<Object> registry;
 
+  private final Supplier<Boolean> jta;
+
   LockInterceptor(LockedMethods methods, BeanFactory beans, @Nullable ClassLoader loader) {
     this.methods = methods;
     registry = SingletonSupplier.of(() -> findRegistry(beans, loader));
+    jta = SingletonSupplier.of(() -> LockedInvocation.usesJta(beans));
   }
 
   private static Object findRegistry(BeanFactory beans, @Nullable ClassLoader loader) {
@@ -89,7 +92,7 @@ final class LockInterceptor implements MethodInterceptor {
     List<String> keys = method.key().evaluate(call.getArguments());
     try {
       return new LockedInvocation(
-          (DlmLockRegistry) registry.get(), keys, method.waitAtMost(), method.name());
+          (DlmLockRegistry) registry.get(), keys, method.waitAtMost(), method.name(), jta.get());
     } catch (InterruptedException e) {
       if (Arrays.stream(call.getMethod().getExceptionTypes()).anyMatch(t -> t.isInstance(e))) {
         throw e;

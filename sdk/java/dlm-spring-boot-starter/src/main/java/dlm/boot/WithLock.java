@@ -36,12 +36,14 @@ import org.springframework.aot.hint.annotation.Reflective;
  *       dlm.client.LockLostException}.
  *   <li>A loss that shows only afterwards throws {@link dlm.spring.LockLostAfterCommitException}:
  *       from the method, or from the commit of the caller's transaction.
+ *   <li>In an application with a {@code JtaTransactionManager} bean, a loss that shows after the
+ *       {@code beforeCommit} callbacks of a caller's transaction is only logged.
  *   <li>Without a transaction nothing can be rolled back, so a loss while the method runs throws
  *       that exception too. A transaction that begins inside the method does not know the lock,
  *       unless it enters it again.
  *   <li>If the method has thrown, a loss that shows at the release is a suppressed exception.
- *       Without a transaction around the method, that is a plain {@link dlm.client.DlmException},
- *       because it is unknown what was committed.
+ *       Without a transaction around the method, or if the commit's outcome is unknown, that is a
+ *       plain {@link dlm.client.DlmException}, because the work may or may not be committed.
  * </ul>
  *
  * <h2>What fails the start</h2>

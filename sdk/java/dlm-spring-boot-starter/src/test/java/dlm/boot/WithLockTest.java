@@ -24,6 +24,7 @@ import org.springframework.aop.support.AopUtils;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.core.Ordered;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.transaction.TransactionSystemException;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
@@ -412,6 +413,25 @@ class WithLockTest {
                           .singleElement()
                           .isInstanceOf(LockLostAfterCommitException.class));
           assertBalance(99);
+        });
+  }
+
+  @Test
+  void aCommitWithAnUnknownOutcomeIsCalledNeitherCommittedNorRolledBack() {
+    run(
+        () -> {
+          manager.atCommit =
+              () -> {
+                fake.lose(LOCK);
+                throw new TransactionSystemException("planted");
+              };
+          assertThatThrownBy(() -> accounts.withdraw(1, 1))
+              .hasMessage("planted")
+              .satisfies(
+                  e ->
+                      assertThat(e.getSuppressed())
+                          .singleElement()
+                          .isExactlyInstanceOf(DlmException.class));
         });
   }
 

@@ -9,6 +9,7 @@ import dlm.client.Loss;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Optional;
+import org.springframework.beans.factory.BeanFactory;
 
 /**
  * The lock around one call of a method with {@code @WithLock}. It is public only for the starter,
@@ -22,12 +23,15 @@ public final class LockedInvocation {
     /** The method has not run, or its transaction is open or was rolled back. */
     UNCOMMITTED,
     COMMITTED,
+    /** The transaction manager cannot tell whether the transaction was committed. */
+    UNKNOWN,
     /** The method has run outside a transaction, but may have had its own. */
     WITHOUT_TRANSACTION
   }
 
   private final Thread owner = Thread.currentThread();
   private final String method;
+  private final boolean jta;
   private final LockRequest request;
   private final FencedLock lock;
   private final Hold hold;
@@ -35,11 +39,17 @@ public final class LockedInvocation {
   private volatile Work work = Work.UNCOMMITTED;
   private volatile boolean ended;
 
-  /** Waits for the locks of some keys. */
+  /** Returns whether an application has a transaction manager for JTA. */
+  public static boolean usesJta(BeanFactory beans) {
+    return TransactionEntry.HAS_SPRING_TX && Transactions.hasJta(beans);
+  }
+
+  /** Waits for the locks of some keys. {@code jta} is the result of {@link #usesJta}. */
   public LockedInvocation(
-      DlmLockRegistry registry, Collection<String> keys, Duration wait, String method)
+      DlmLockRegistry registry, Collection<String> keys, Duration wait, String method, boolean jta)
       throws InterruptedException {
     this.method = method;
+    this.jta = jta;
     request = registry.request(keys);
     lock = request.asLock();
     lock.lockWithin(wait);
@@ -59,8 +69,11 @@ public final class LockedInvocation {
     }
     work = Work.UNCOMMITTED; // an aspect may repeat the method
     TransactionEntry.add(hold, request.shared().asLock());
-    Transactions.afterOtherCommitCallbacks(this::onCommitted);
-    Transactions.onceCommitted(() -> work = Work.COMMITTED);
+    // If Spring has only joined a JTA transaction, it calls afterCommit before the real commit.
+    if (!jta) {
+      Transactions.afterOtherCommitCallbacks(this::onCommitted);
+    }
+    Transactions.afterCompletion(() -> work = Work.COMMITTED, () -> work = Work.UNKNOWN);
   }
 
   /** A caller's transaction commits after the call has ended, so only that commit can report. */
@@ -78,7 +91,8 @@ public final class LockedInvocation {
    * Unlocks after the method and any transaction of its own.
    *
    * @throws LockLostException after a loss, if the work was or will be rolled back
-   * @throws LockLostAfterCommitException after a loss otherwise
+   * @throws LockLostAfterCommitException after a loss, if the work was committed
+   * @throws DlmException after a loss, if the transaction's outcome is unknown
    */
   public void end() {
     Optional<Loss> loss = unlock();
@@ -100,9 +114,13 @@ public final class LockedInvocation {
   }
 
   private DlmException exceptionFor(Loss loss) {
-    return work == Work.UNCOMMITTED
-        ? new LockLostException(loss)
-        : new LockLostAfterCommitException(method, loss);
+    return switch (work) {
+      case UNCOMMITTED -> new LockLostException(loss);
+      case COMMITTED, WITHOUT_TRANSACTION -> new LockLostAfterCommitException(method, loss);
+      case UNKNOWN ->
+          new DlmException(
+              method + " lost its lock, and its work may have been committed: " + loss.message());
+    };
   }
 
   private Optional<Loss> unlock() {

@@ -16,7 +16,7 @@ import org.springframework.util.ClassUtils;
  */
 final class TransactionEntry {
   private static final System.Logger LOG = System.getLogger("dlm.spring");
-  private static final boolean HAS_SPRING_TX =
+  static final boolean HAS_SPRING_TX =
       ClassUtils.isPresent(
           "org.springframework.transaction.support.TransactionSynchronizationManager",
           TransactionEntry.class.getClassLoader());

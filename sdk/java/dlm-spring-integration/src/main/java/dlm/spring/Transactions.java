@@ -1,12 +1,23 @@
 package dlm.spring;
 
 import java.util.List;
+import org.springframework.aop.support.AopUtils;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.transaction.TransactionManager;
+import org.springframework.transaction.jta.JtaTransactionManager;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /** The only class that needs spring-tx, which an application may have excluded. */
 final class Transactions {
   private Transactions() {}
+
+  /** Looks at the beans themselves, because a factory method may declare only an interface. */
+  static boolean hasJta(BeanFactory beans) {
+    return beans.getBeanProvider(TransactionManager.class).stream()
+        .map(AopUtils::getTargetClass)
+        .anyMatch(JtaTransactionManager.class::isAssignableFrom);
+  }
 
   /** An empty transaction, as with the propagation SUPPORTS, has nothing to commit. */
   static boolean isActive() {
@@ -36,14 +47,16 @@ final class Transactions {
         });
   }
 
-  /** Runs an action if the current transaction commits, even if another callback has thrown. */
-  static void onceCommitted(Runnable action) {
+  /** Runs the action for the current transaction's outcome, even if another callback has thrown. */
+  static void afterCompletion(Runnable ifCommitted, Runnable ifUnknown) {
     TransactionSynchronizationManager.registerSynchronization(
         new TransactionSynchronization() {
           @Override
           public void afterCompletion(int status) {
             if (status == STATUS_COMMITTED) {
-              action.run();
+              ifCommitted.run();
+            } else if (status == STATUS_UNKNOWN) {
+              ifUnknown.run();
             }
           }
         });

@@ -23,6 +23,7 @@ import java.util.concurrent.locks.Lock;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
+import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.integration.support.locks.LockRegistry;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.support.AbstractPlatformTransactionManager;
@@ -382,5 +383,13 @@ class TransactionsTest {
       assertTrue(isTaken());
       plain.unlock();
     }
+  }
+
+  /** This module's tests run without the JTA API, as many applications do. */
+  @Test
+  void anotherManagerIsNotTakenForJta() {
+    var beans = new DefaultListableBeanFactory();
+    beans.registerSingleton("manager", manager);
+    assertFalse(LockedInvocation.usesJta(beans));
   }
 }
