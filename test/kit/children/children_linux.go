@@ -24,21 +24,27 @@ func RestoreSignals() {
 
 // KillAllWith kills every process that was started with a variable, given as NAME=VALUE. Unlike a
 // process group or a session, that also covers daemons. The value must be unique to the caller.
+//
+// It stops them all first, so that none reacts to the death of another, as a watchdog would.
 func KillAllWith(variable string) {
-	killed := map[int]bool{}
-	for found := true; found; { // a process may fork before it dies
+	var stopped []int
+	for found := true; found; { // a process may fork before it stops
 		found = false
 		files, _ := filepath.Glob("/proc/[0-9]*/environ")
 		for _, file := range files {
 			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
-			if killed[pid] {
+			if slices.Contains(stopped, pid) {
 				continue
 			}
 			env, _ := os.ReadFile(file)
 			if slices.Contains(strings.Split(string(env), "\x00"), variable) {
-				_ = syscall.Kill(pid, syscall.SIGKILL)
-				killed[pid], found = true, true
+				_ = syscall.Kill(pid, syscall.SIGSTOP)
+				stopped, found = append(stopped, pid), true
 			}
 		}
+	}
+	slices.Sort(stopped)
+	for _, pid := range slices.Backward(stopped) { // the death of a parent would continue its orphaned groups
+		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
 }
