@@ -92,9 +92,10 @@ func (h *Handler) changeSlots(c *call, in *slotIn, op *dlmv1.ChangePool) (*poolC
 		op.Slots = append(op.Slots, uint64(*n))
 	}
 	if in.Select != nil {
-		if op.Selector = *in.Select; op.Selector == "" {
+		if *in.Select == "" {
 			return nil, invalid("select is empty; name!= selects all slots")
 		}
+		op.Selector = *in.Select
 	}
 	choosesSlots := op.ListsSlots() || op.Selector != "" || op.WholePool
 	switch {
