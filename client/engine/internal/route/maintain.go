@@ -14,6 +14,8 @@ const (
 	// detourTime is how long a link through a follower is used before the leader is dialed directly.
 	// Most short-lived clients are done by then.
 	detourTime = time.Second
+	// shortLife is how many round trips such a client needs to connect, lock, unlock and leave.
+	shortLife = 16
 	// maxPause multiplies Config.BackoffMax, for the longest pause between two probes of an endpoint.
 	maxPause = 15
 )
@@ -89,9 +91,21 @@ func (r *Router) takeMembers(now time.Duration) {
 			p.check.plan(now)
 		case r.rank(p) == 0:
 			p.useless, p.failed = false, false
-			p.check.plan(now + r.jittered(detourTime))
+			p.check.plan(r.detourEnd(now))
 		}
 	}
+}
+
+// detourEnd returns when to dial the leader directly. A new client far away does not wait: it would
+// outlast the wait anyway, and each request on the detour costs it a further round trip.
+func (r *Router) detourEnd(now time.Duration) time.Duration {
+	l, wait := &r.link, r.jittered(detourTime)
+	isNew := r.search.former == nil && l.since == now && !l.stoodBy
+	roundTrip := l.queuedAt - l.dialedAt // unlike the time until a hello, it does not grow with load
+	if isNew && shortLife*roundTrip > detourTime {
+		return now
+	}
+	return now + wait
 }
 
 // standBy keeps a connection that a follower has answered, if that is of use.
