@@ -111,7 +111,7 @@ func (n *Node) ReceivePeer(now time.Duration, from uint64, data []byte) {
 			n.reservation.size = int(m.GetPong().GetConnections())
 		}
 	case m.GetProbe() != nil:
-		n.probes.Receive(m.GetProbe(), n.mayCampaign())
+		n.probes.Receive(n.now, m.GetProbe(), n.mayCampaign())
 	case m.GetBehind() != nil:
 		n.handleBehind(from, m.GetBehind())
 	case m.GetPull() != nil:

@@ -94,15 +94,25 @@ func (m *Monitor) Probes(v *View, log Log) (due []Route) {
 	return due
 }
 
-// MovedInVain reports whether this member gave way as Blocked in an earlier term, and has applied
-// nothing since. Only then must a probe also show that the election's winner could commit. The result
-// is false after a cooldown, because a probe only approximates the winner's appends. It is also false
-// with more than three voters, because a member that is on no probe's route may win.
+// MovedInVain reports whether this member gave way as Blocked in an earlier term, and leads again. Only
+// then must a probe also show that the election's winner could commit. Entries that were applied
+// meanwhile prove nothing, because a path that drops large packets passes each leader's first entry.
+// The result is false after a cooldown, because a probe only approximates the winner's appends. It is
+// also false with more than three voters, because a member that is on no probe's route may win.
 func (m *Monitor) MovedInVain(now time.Duration, v *View) bool {
 	if now >= m.blockedAt+minCooldown || len(v.Voters) > 3 || len(v.Outgoing) > 0 {
 		return false
 	}
-	return m.blockedIn != 0 && m.blockedIn < m.term && m.blockedAfter == m.stall.applied
+	return m.blockedIn != 0 && m.blockedIn < m.term
+}
+
+// Undelivered returns how much this member could not deliver when it gave way as Blocked, or 0 after a
+// cooldown. Clients repeat those requests, so it would have to deliver as much if it led again.
+func (m *Monitor) Undelivered(now time.Duration) (bytes int) {
+	if now >= m.blockedAt+minCooldown {
+		return 0
+	}
+	return m.blockedBytes
 }
 
 // HasMoved reports whether this member has given way as Blocked in the current term.
@@ -143,7 +153,7 @@ func (m *Monitor) stalled(now time.Duration, v *View, log Log) Move {
 	}
 	s.returned = nil
 	m.halvings, m.blockedAt = min(m.halvings+1, maxHalvings), now
-	m.blockedIn, m.blockedAfter = m.term, s.applied
+	m.blockedIn, m.blockedBytes = m.term, log.Bytes
 	return Move{s.successor(v, able), Blocked}
 }
 

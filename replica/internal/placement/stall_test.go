@@ -12,9 +12,9 @@ func TestMovedInVain(t *testing.T) {
 	}{
 		"elected again":                 {6, stall{applied: 8}, true},
 		"the call to campaign was lost": {2, stall{applied: 8}, false},
-		"a successor has committed":     {6, stall{applied: 9}, false},
+		"a successor has committed":     {6, stall{applied: 9}, true},
 	} {
-		m := Monitor{blockedIn: 2, blockedAfter: 8, term: c.term, stall: c.stall}
+		m := Monitor{blockedIn: 2, term: c.term, stall: c.stall}
 		if got := m.MovedInVain(minCooldown-1, three); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
@@ -24,5 +24,15 @@ func TestMovedInVain(t *testing.T) {
 		if m.MovedInVain(minCooldown, three) {
 			t.Errorf("%s: it still counts after the cooldown", name)
 		}
+	}
+}
+
+func TestUndeliveredEndsWithTheCooldown(t *testing.T) {
+	m := Monitor{blockedAt: minCooldown, blockedBytes: 2800}
+	if got := m.Undelivered(2*minCooldown - 1); got != 2800 {
+		t.Errorf("during the cooldown: got %d", got)
+	}
+	if got := m.Undelivered(2 * minCooldown); got != 0 {
+		t.Errorf("after the cooldown: got %d", got)
 	}
 }

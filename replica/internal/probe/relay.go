@@ -12,6 +12,7 @@ package probe
 
 import (
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 
@@ -41,7 +42,7 @@ func (r *Relay) Launch(route placement.Route, applied uint64, repeated bool) {
 
 // Receive takes a probe one hop further, or to the monitor at the end of its route. canWrite says
 // whether this member could write an entry.
-func (r *Relay) Receive(p *dlmv1.PeerProbe, canWrite bool) {
+func (r *Relay) Receive(now time.Duration, p *dlmv1.PeerProbe, canWrite bool) {
 	p.Hops++
 	route := p.GetRoute()
 	switch {
@@ -59,7 +60,7 @@ func (r *Relay) Receive(p *dlmv1.PeerProbe, canWrite bool) {
 		p.Padding = make([]byte, paddingBytes)
 		r.Send(route[p.Hops], false, p)
 	case p.Hops == 2 && r.beatsCandidate(p):
-		r.forwardAsWinner(p)
+		r.forwardAsWinner(now, p)
 	default:
 		p.Padding = nil
 		r.Send(route[p.Hops], false, p)
@@ -68,13 +69,14 @@ func (r *Relay) Receive(p *dlmv1.PeerProbe, canWrite bool) {
 
 // forwardAsWinner forwards a probe from a witness that would win the election instead of the candidate.
 // Its messages imitate its first appends as leader. Larger ones could prevent a move that would help.
-func (r *Relay) forwardAsWinner(p *dlmv1.PeerProbe) {
+func (r *Relay) forwardAsWinner(now time.Duration, p *dlmv1.PeerProbe) {
 	candidate, leader := p.Route[p.Hops], p.Route[len(p.Route)-1]
-	p.Padding = make([]byte, r.bytesMissingFrom(p.GetCandidateLast()))
+	undelivered := min(r.Monitor.Undelivered(now), paddingBytes)
+	p.Padding = make([]byte, max(undelivered, r.bytesMissingFrom(p.GetCandidateLast())))
 	r.Send(candidate, true, p)
 
 	// The leader may complete the quorum too. This copy comes back, and then follows the original.
-	p.Padding = nil
+	p.Padding = make([]byte, undelivered)
 	p.Route = slices.Insert(p.Route, int(p.Hops), leader, r.Self)
 	r.Send(leader, true, p)
 }
