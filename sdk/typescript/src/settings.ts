@@ -119,13 +119,20 @@ const env = (name: string): string | undefined => process.env[name] || undefined
 /** Returns the settings of the dlm command that runs this job. "own" marks its user's variables. */
 const wrapperSettings = (): URLSearchParams => new URLSearchParams(env("DLM_INHERITED_CLUSTER") ?? "");
 
+/** Reports whether the dlm command has passed a variable on to this job. */
+function isInherited(setting: string, value: string): boolean {
+  const listed = wrapperSettings();
+  if (listed.size > 0) return listed.get(setting) === value;
+  return env("DLM_LOCK") !== undefined; // a container may get the variables without the list
+}
+
 /** Returns the files that the program or its user has chosen, and those that its job has inherited. */
 function credentialsOf(options: ClientOptions): { own: Credentials; inherited: Credentials } {
   const [own, inherited]: [Credentials, Credentials] = [{}, {}];
   for (const [option, setting, variable] of CREDENTIALS) {
     const value = env(variable);
     if (options[option]) own[option] = options[option];
-    else if (value) (wrapperSettings().get(setting) === value ? inherited : own)[option] = value;
+    else if (value) (isInherited(setting, value) ? inherited : own)[option] = value;
   }
   return { own, inherited };
 }

@@ -142,6 +142,13 @@ def _passed_on() -> list[tuple[str, str]]:
     return urllib.parse.parse_qsl(os.environ.get("DLM_INHERITED_CLUSTER", ""))
 
 
+def _is_inherited(setting: str, value: str) -> bool:
+    """Reports whether the dlm command has passed a variable on to this job."""
+    if listed := _passed_on():
+        return (setting, value) in listed
+    return bool(os.environ.get("DLM_LOCK"))  # a container may get the variables without the list
+
+
 def _credentials(given: dict[str, Path | None]) -> tuple[dict[str, Path], dict[str, Path]]:
     """Returns the files that the program or its user has chosen, and those that its job has inherited."""
     own: dict[str, Path] = {}
@@ -150,7 +157,7 @@ def _credentials(given: dict[str, Path | None]) -> tuple[dict[str, Path], dict[s
         if path:
             own[setting] = path
         elif value := os.environ.get("DLM_" + setting.upper().replace("-", "_")):
-            (inherited if (setting, value) in _passed_on() else own)[setting] = value
+            (inherited if _is_inherited(setting, value) else own)[setting] = value
     return own, inherited
 
 

@@ -34,11 +34,12 @@ final class CredentialFiles {
       boolean onlyHttp) {
     own = new HashMap<>(given);
     List<String> passedOn = decode(environment.getOrDefault("DLM_INHERITED_CLUSTER", ""));
+    boolean inJob = !environment.getOrDefault("DLM_LOCK", "").isEmpty();
     for (String setting : List.of(CA, CERT, KEY, TOKEN)) {
       String value =
           environment.getOrDefault("DLM_" + setting.toUpperCase(Locale.ROOT).replace('-', '_'), "");
       if (!value.isEmpty() && !own.containsKey(setting)) {
-        boolean isInherited = passedOn.contains(setting + "=" + value);
+        boolean isInherited = passedOn.isEmpty() ? inJob : passedOn.contains(setting + "=" + value);
         (isInherited ? inherited : own).put(setting, Path.of(value));
       }
     }
