@@ -82,6 +82,10 @@ func TestLeftovers(t *testing.T) {
 		"a failure cancels them": {`
 			exits 4 dlm lock a --ttl 1h --linger 1h -- sh -c 'sh work & until test -e ready; do sleep 0.02; done; exit 4'
 			ls termed`, "termed"},
+		"and names them": {
+			`exits 4 dlm lock a --ttl 1h -- sh -c 'sh work & until test -e ready; do sleep 0.02; done; exit 4'`,
+			"terminating what the command has left: ",
+		},
 		"--linger stops helpers quietly": {`
 			dlm lock a --ttl 1h --linger 0 -- sh -c 'sh work & until test -e ready; do sleep 0.02; done' 2>said
 			exits 1 grep dlm: said; ls termed`, "termed"},
