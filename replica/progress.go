@@ -19,7 +19,7 @@ func (n *Node) watchProgress() {
 	term, view, log := n.rn.BasicStatus().GetTerm(), n.placementView(), n.placementLog()
 	move := n.members.monitor.Tick(n.now, n.cfg.Tick, term, view, log)
 	for _, r := range n.members.monitor.Probes(view, log) {
-		n.probes.Launch(r, log.Applied, n.members.monitor.MovedInVain(n.now, view))
+		n.probes.Launch(r, log.Applied, n.members.monitor.MovedInVain(n.now, view, n.proposalsAreOrphaned()))
 	}
 	if move.To == 0 {
 		return
@@ -50,6 +50,16 @@ func (n *Node) placementLog() placement.Log {
 		Busy: l.busy, Begun: l.startedAt, Full: l.full,
 		Delay: n.front.Delay(), Starved: n.usage.StarvedFor(),
 	}
+}
+
+// proposalsAreOrphaned reports whether most of the proposed bytes are from clients that have disconnected.
+func (n *Node) proposalsAreOrphaned() bool {
+	all, orphaned := 0, 0
+	for _, p := range n.proposed.queue {
+		all += p.bytes
+		orphaned += n.front.OrphanedBytes(p.requests)
+	}
+	return 2*orphaned > all
 }
 
 func (n *Node) sendProbe(to uint64, bulk bool, p *dlmv1.PeerProbe) {

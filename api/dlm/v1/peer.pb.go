@@ -269,7 +269,7 @@ type PeerProbe struct {
 	Hops uint64 `protobuf:"varint,3,opt,name=hops,proto3" json:"hops,omitempty"`
 	// Makes the message as hard to deliver as an entry.
 	Padding []byte `protobuf:"bytes,4,opt,name=padding,proto3" json:"padding,omitempty"`
-	// The leader has given way before, and was elected again without having applied anything since.
+	// The leader has recently given way in vain, and was elected again.
 	Repeated bool `protobuf:"varint,5,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	// The index and the term of the candidate's last entry, in a repeated probe. A witness with a newer
 	// log would win the election instead, so it pads its message too, and sends a copy with a detour to the

@@ -13,6 +13,7 @@ package frontend
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -90,6 +91,17 @@ type Proposal struct {
 // HasBulk reports whether the batch has a large request. Large requests come last in a batch.
 func (p Proposal) HasBulk() bool {
 	return len(p.requests) > 0 && p.requests[len(p.requests)-1].isBulk()
+}
+
+// OrphanedBytes returns the size of the batch's requests whose connections have all ended.
+func (f *Frontend) OrphanedBytes(p Proposal) (bytes int) {
+	isLive := func(conn uint64) bool { return f.conns.live[conn] != nil }
+	for _, r := range p.requests {
+		if !slices.ContainsFunc(r.conns, isLive) {
+			bytes += r.size
+		}
+	}
+	return bytes
 }
 
 // BatchDue reports whether the waiting requests are worth a log entry.

@@ -58,8 +58,8 @@ type Monitor struct {
 	halvings  int           // of thinLink
 	blockedAt time.Duration // when it was last halved
 
-	blockedIn    uint64 // the term of the last move as Blocked
-	blockedBytes int    // Log.Bytes at that move
+	blockedIn, blockedAfter uint64 // the term and the applied index of the last move as Blocked
+	blockedBytes            int    // Log.Bytes at that move
 
 	cooldown    time.Duration // the length of the last one
 	cooldownEnd time.Duration

@@ -95,12 +95,18 @@ func (m *Monitor) Probes(v *View, log Log) (due []Route) {
 }
 
 // MovedInVain reports whether this member gave way as Blocked in an earlier term, and leads again. Only
-// then must a probe also show that the election's winner could commit. Entries that were applied
-// meanwhile prove nothing, because a path that drops large packets passes each leader's first entry.
+// then must a probe also show that the election's winner could commit.
+//
+// Entries that were applied meanwhile may only have been small enough for a path that drops large packets.
+// So they count only if the stalled requests are orphaned: their clients are gone, and will not repeat them.
+//
 // The result is false after a cooldown, because a probe only approximates the winner's appends. It is
 // also false with more than three voters, because a member that is on no probe's route may win.
-func (m *Monitor) MovedInVain(now time.Duration, v *View) bool {
+func (m *Monitor) MovedInVain(now time.Duration, v *View, orphaned bool) bool {
 	if now >= m.blockedAt+minCooldown || len(v.Voters) > 3 || len(v.Outgoing) > 0 {
+		return false
+	}
+	if orphaned && m.blockedAfter != m.stall.applied {
 		return false
 	}
 	return m.blockedIn != 0 && m.blockedIn < m.term
@@ -153,7 +159,7 @@ func (m *Monitor) stalled(now time.Duration, v *View, log Log) Move {
 	}
 	s.returned = nil
 	m.halvings, m.blockedAt = min(m.halvings+1, maxHalvings), now
-	m.blockedIn, m.blockedBytes = m.term, log.Bytes
+	m.blockedIn, m.blockedAfter, m.blockedBytes = m.term, s.applied, log.Bytes
 	return Move{s.successor(v, able), Blocked}
 }
 
