@@ -101,7 +101,7 @@ func (r *Router) takeMembers(now time.Duration) {
 func (r *Router) detourEnd(now time.Duration) time.Duration {
 	l, wait := &r.link, r.jittered(detourTime)
 	isNew := r.search.former == nil && l.since == now && !l.stoodBy
-	roundTrip := l.queuedAt - l.dialedAt // unlike the time until a hello, it does not grow with load
+	roundTrip := l.queuedAt - l.dialedAt // with a name lookup, but without the wait for a busy server
 	if isNew && shortLife*roundTrip > detourTime {
 		return now
 	}
