@@ -19,7 +19,7 @@ func (n *Node) watchProgress() {
 	term, view, log := n.rn.BasicStatus().GetTerm(), n.placementView(), n.placementLog()
 	move := n.members.monitor.Tick(n.now, n.cfg.Tick, term, view, log)
 	for _, r := range n.members.monitor.Probes(view, log) {
-		n.probes.Launch(r, log.Applied, n.members.monitor.MovedInVain(n.now, view, n.proposalsAreOrphaned()))
+		n.probes.Launch(r, log.Applied, n.members.monitor.MovedInVain(n.now, view, n.largestProposalIsOrphaned()))
 	}
 	if move.To == 0 {
 		return
@@ -52,14 +52,15 @@ func (n *Node) placementLog() placement.Log {
 	}
 }
 
-// proposalsAreOrphaned reports whether most of the proposed bytes are from clients that have disconnected.
-func (n *Node) proposalsAreOrphaned() bool {
-	all, orphaned := 0, 0
+// largestProposalIsOrphaned reports whether most of its bytes are from clients that have disconnected.
+func (n *Node) largestProposalIsOrphaned() bool {
+	var largest proposal
 	for _, p := range n.proposed.queue {
-		all += p.bytes
-		orphaned += n.front.OrphanedBytes(p.requests)
+		if p.bytes > largest.bytes {
+			largest = p
+		}
 	}
-	return 2*orphaned > all
+	return 2*n.front.OrphanedBytes(largest.requests) > largest.bytes
 }
 
 func (n *Node) sendProbe(to uint64, bulk bool, p *dlmv1.PeerProbe) {
