@@ -17,9 +17,10 @@ func (n *Node) watchProgress() {
 		n.processReady()
 	}
 	term, view, log := n.rn.BasicStatus().GetTerm(), n.placementView(), n.placementLog()
+	log.Orphaned = n.largestProposalIsOrphaned()
 	move := n.members.monitor.Tick(n.now, n.cfg.Tick, term, view, log)
 	for _, r := range n.members.monitor.Probes(view, log) {
-		n.probes.Launch(r, log.Applied, n.members.monitor.MovedInVain(n.now, view, n.largestProposalIsOrphaned()))
+		n.probes.Launch(r, log.Applied, n.members.monitor.MovedInVain(n.now, view))
 	}
 	if move.To == 0 {
 		return

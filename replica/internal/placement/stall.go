@@ -21,6 +21,8 @@ const (
 	// arrive. A successor's links may be as thin, so each recent move of this member halves it.
 	thinLink    = 256 << 10
 	maxHalvings = 4
+	// minOrphaned outlasts a client's change of route, during which it is disconnected too.
+	minOrphaned = time.Second
 )
 
 // Log is the state of the leader's own log.
@@ -37,6 +39,8 @@ type Log struct {
 	Delay time.Duration
 	// Starved is how long work waits because of other processes. A successor would not wait for those.
 	Starved time.Duration
+	// Orphaned means that the clients of the largest uncommitted entry have disconnected.
+	Orphaned bool
 }
 
 // NeedsEntry reports whether the leader should log an empty batch to try the other disks. A write
@@ -61,6 +65,7 @@ type stall struct {
 	probedAt time.Duration // the length at the last round of probes; 0 = there was none
 	returned []Route       // the probes that have come back since
 	tried    []uint64      // the successors that have not taken over
+	orphaned time.Duration // how long Log.Orphaned has been true without a break
 }
 
 func (s *stall) count(tick time.Duration, log Log) {
@@ -70,6 +75,10 @@ func (s *stall) count(tick time.Duration, log Log) {
 		return
 	}
 	s.length += tick
+	s.orphaned += tick
+	if !log.Orphaned {
+		s.orphaned = 0
+	}
 }
 
 // Probes returns the probes that are due. The caller labels them with log.Applied.
@@ -98,15 +107,15 @@ func (m *Monitor) Probes(v *View, log Log) (due []Route) {
 // then must a probe also show that the election's winner could commit.
 //
 // Entries that were applied meanwhile may only have been small enough for a path that drops large packets.
-// So they count only if the stalled requests are orphaned: their clients are gone, and will not repeat them.
+// So they count only if the stalled requests are orphaned, so that nobody will repeat them.
 //
 // The result is false after a cooldown, because a probe only approximates the winner's appends. It is
 // also false with more than three voters, because a member that is on no probe's route may win.
-func (m *Monitor) MovedInVain(now time.Duration, v *View, orphaned bool) bool {
+func (m *Monitor) MovedInVain(now time.Duration, v *View) bool {
 	if now >= m.blockedAt+minCooldown || len(v.Voters) > 3 || len(v.Outgoing) > 0 {
 		return false
 	}
-	if orphaned && m.blockedAfter != m.stall.applied {
+	if m.stall.orphaned >= minOrphaned && m.blockedAfter != m.stall.applied {
 		return false
 	}
 	return m.blockedIn != 0 && m.blockedIn < m.term
