@@ -93,11 +93,12 @@ func (p Proposal) HasBulk() bool {
 	return len(p.requests) > 0 && p.requests[len(p.requests)-1].isBulk()
 }
 
-// OrphanedBytes returns the size of the batch's requests whose connections have all ended.
+// OrphanedBytes returns the size of the batch's requests whose connections have all ended. An Abandon
+// has none, and does not count: a successor would repeat it.
 func (f *Frontend) OrphanedBytes(p Proposal) (bytes int) {
 	isLive := func(conn uint64) bool { return f.conns.live[conn] != nil }
 	for _, r := range p.requests {
-		if !slices.ContainsFunc(r.conns, isLive) {
+		if len(r.conns) > 0 && !slices.ContainsFunc(r.conns, isLive) {
 			bytes += r.size
 		}
 	}

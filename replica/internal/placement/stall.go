@@ -21,7 +21,7 @@ const (
 	// arrive. A successor's links may be as thin, so each recent move of this member halves it.
 	thinLink    = 256 << 10
 	maxHalvings = 4
-	// minOrphaned outlasts a client's change of route, during which it is disconnected too.
+	// minOrphaned usually outlasts a client's change of route, during which it is disconnected too.
 	minOrphaned = time.Second
 )
 
