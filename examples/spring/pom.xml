@@ -11,7 +11,7 @@
   <description>A Spring Boot application whose jobs run in one copy at a time</description>
 
   <properties>
-    <spring-boot.version>4.2.0</spring-boot.version>
+    <spring-boot.version>4.2.1</spring-boot.version>
     <maven.install.skip>true</maven.install.skip>
     <maven.jar.forceCreation>true</maven.jar.forceCreation>
   </properties>

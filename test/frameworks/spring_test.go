@@ -23,7 +23,7 @@ func TestSpring(t *testing.T) {
 	t.Parallel()
 	maven(t, "../../sdk/java", "-Dmaven.test.skip", "install")
 	// Each subtest builds before it turns parallel, because the builds share Maven's repository.
-	for _, boot := range []string{"3.5.16", "4.2.0"} { // with Spring Integration 6 and 7
+	for _, boot := range []string{"3.5.16", "4.2.1"} { // with Spring Integration 6 and 7
 		t.Run(boot, func(t *testing.T) {
 			example := buildSpring(t, todaysExample(t), "-Dspring-boot.version="+boot)
 			t.Parallel()

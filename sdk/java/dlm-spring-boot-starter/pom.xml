@@ -12,7 +12,7 @@
 
   <properties>
     <boot3.version>3.5.16</boot3.version>
-    <boot4.version>4.2.0</boot4.version>
+    <boot4.version>4.2.1</boot4.version>
     <shedlock.version>7.12.0</shedlock.version>
     <maven.compiler.parameters>true</maven.compiler.parameters>
   </properties>
@@ -221,12 +221,12 @@
                 <dependency>
                   <groupId>org.springframework</groupId>
                   <artifactId>spring-jdbc</artifactId>
-                  <version>7.1.0</version>
+                  <version>7.1.1</version>
                 </dependency>
                 <dependency>
                   <groupId>org.springframework.integration</groupId>
                   <artifactId>spring-integration-core</artifactId>
-                  <version>7.2.0</version>
+                  <version>7.2.1</version>
                 </dependency>
               </additionalClasspathDependencies>
               <systemPropertyVariables>
