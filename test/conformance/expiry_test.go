@@ -60,7 +60,9 @@ func (e *expiredHolder) startCluster() (caFile string) {
 	})
 	ctx, cancel := e.bounded(harness)
 	defer cancel()
-	e.must(harness, e.cluster.admin.SetRights(ctx, 1, "admin operate\n@oidc:ci:job acquire,append *\n"))
+	first, err := e.cluster.admin.Rights(ctx) // the last release's servers begin without any
+	e.must(harness, err)
+	e.must(harness, e.cluster.admin.SetRights(ctx, first.GetVersion(), "admin operate\n@oidc:ci:job acquire,append *\n"))
 	status, err := e.cluster.admin.Status(ctx)
 	e.must(harness, err)
 	trusted, err := certs.Open(certs.Files{CA: ca.Cert}, nil)
