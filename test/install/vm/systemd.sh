@@ -167,6 +167,8 @@ runs_with() { # VARIABLE=VALUE
 drop_ins() {
 	dpkg -i old/dlm-server_*.deb
 	start_old /usr
+	# Otherwise the new server raises the format of the data, and the downgrade below cannot open it.
+	echo "DLM_SERVER_COMPATIBLE_WITH=$(cat old/RELEASE)" >>/etc/dlm/env
 	mark=/etc/systemd/system/dlm.service.d/mark.conf
 	printf '%s\n' '[Service]' Environment=MARK=before >$mark
 	systemctl set-property dlm TasksMax=500
@@ -193,6 +195,7 @@ drop_ins() {
 	# A downgrade keeps the link.
 	dpkg -i old/dlm-server_*.deb
 	takes_effect dlm downgraded
+	intact
 }
 
 # From a repository, with a dynamic user's data on a volume.
