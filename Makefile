@@ -376,6 +376,10 @@ bench-divide: build ## measure: measure how fast a fleet balances its partitions
 bench-occasional: build ## measure: compare an acquire every 20 s with Redis, and dlm lock with etcdctl lock (three minutes, on an idle machine)
 	@sdk/bench/occasional
 
+.PHONY: bench-idlejobs
+bench-idlejobs: build ## measure: measure the CPU time of dlm lock while its job sleeps (one minute, as root)
+	@scripts/idlejobs bin
+
 .PHONY: benchpage
 benchpage: ## measure: measure the web page's first screen with 100,000 locks, and what ten open pages cost (needs Chromium)
 	$(GO) test ./test/page -count 1 -vet=off -v -run '^TestMeasure$$' -args -page -measure

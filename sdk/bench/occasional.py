@@ -139,6 +139,7 @@ def measure_commands() -> None:
         for name, program in programs.items():
             rates[name].append(jobs_per_second([*program, *JOB]))
 
+    print(subprocess.check_output(["etcd", "--version"], text=True).splitlines()[0])
     print("| command | ms | quartiles | CPU ms | jobs/s of four shells |\n|---|--:|--:|--:|--:|")
     for name, own in runs.items():
         elapsed, cpu = zip(*own, strict=True)
