@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -43,33 +44,21 @@ func acquire(s *Session, name string) <-chan *Lock {
 	return got
 }
 
-// A revoked lock is not granted again before its holder's Held returns false, however long that
-// takes.
-func TestRevokedLockEndsBeforeNextGrant(t *testing.T) {
-	f := newFakeCluster(t)
-	a, b, c := f.client(), f.client(), f.client()
-	defer a.Close()
-	defer b.Close()
-	defer c.Close()
-	lb := lock(t, open(t, b), "x")
-	got := acquire(open(t, c), "x")
-	over := false
-	confirm := newGate(f, func() { over = lb.knownErr() != nil })
-	if _, err := a.Revoke(t.Context(), "x"); err != nil {
-		t.Fatal(err)
-	}
-	<-confirm.entered
-	defer close(confirm.goOn)
-	if !over {
-		t.Error("the loss is confirmed, and the lock not over here")
-	}
-	select {
-	case lc := <-got:
-		if lb.Held() {
-			t.Errorf("tokens %d and %d of one lock are held at the same time", lb.Token(), lc.Token())
+// At its hold limit, a lock ends here before its release lets the server grant it again.
+func TestLockEndsBeforeItsReleaseIsSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t)
+		c := f.client()
+		defer c.Close()
+		lk := lock(t, open(t, c), "x", HoldLimit(10*time.Second))
+		over := false
+		release := newGate(f, func() { over = lk.knownErr() != nil })
+		<-release.entered
+		close(release.goOn)
+		if !over {
+			t.Error("the release is sent, and the lock has not ended here")
 		}
-	case <-time.After(100 * time.Millisecond):
-	}
+	})
 }
 
 // If a grant and its loss arrive in one loop iteration, the caller gets a lock that has already
