@@ -316,6 +316,10 @@ func (w *world) wipe(s step) {
 		w.excuse(m)
 		w.dns.publish(w.zone([]*machine{m}))
 		w.bootstrapAlone(m, 0)
+	case bootstrapUnjoined:
+		m.dir.defect, m.dir.stray = foreign, &stray{exception: silentPeers}
+		w.excuse(m)
+		w.bootstrapAlone(m, 0)
 	case shortDNSCounted:
 		w.dns.publish(w.zone([]*machine{m}))
 		w.bootstrapAlone(m, len(w.fleet))

@@ -17,3 +17,15 @@ func TestBootstrapWhileJoinLeadsToItself(t *testing.T) {
 	}
 	runPlans(t, func(int) plan { return p }, "go test ./test/wholecluster -run "+t.Name(), 1, 1)
 }
+
+// The second cluster names nobody in --join, so only the members' claim to its address can stop it.
+func TestSecondClusterAtAMembersAddress(t *testing.T) {
+	p := plan{
+		seed: 1, rtt: 2 * ms, uptime: 600 * sec,
+		steps: []step{
+			{action: actGrow, count: 3, flags: flags{join: joinAll}},
+			{action: actWipe, variant: bootstrapUnjoined, stop: sigkill, flags: flags{join: joinNone}},
+		},
+	}
+	runPlans(t, func(int) plan { return p }, "go test ./test/wholecluster -run "+t.Name(), 1, 1)
+}

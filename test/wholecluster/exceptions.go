@@ -11,6 +11,7 @@ type exception string
 
 // These excuse grants only while they last. A stray that a witness can reach is judged again.
 const (
+	silentPeers     exception = "a server without --join is bootstrapped while it cannot hear the members"
 	joinUnreachable exception = "a sole voter cannot reach what --join names"
 	nameOmitsPeers  exception = "bootstrap while DNS omits the other members"
 )

@@ -32,6 +32,9 @@ var allowances = map[string]map[excuse]allowance{
 	"TestLostLeases": {
 		grantsExcused: {perPlan: 3},
 	},
+	"TestSecondClusterAtAMembersAddress": {
+		grantsExcused: {perPlan: 8},
+	},
 	"TestDrawnSnapshots": {
 		grantsExcused: {perPlan: 4, forBadLuck: 20},
 	},

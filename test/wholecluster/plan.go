@@ -106,6 +106,8 @@ const (
 	shortDNS     variant = "and bootstrap again while DNS omits the others"
 	// shortDNSCounted needs no exception, because the server knows that members are missing.
 	shortDNSCounted variant = "and bootstrap again with an expected count while DNS omits the others"
+	// bootstrapUnjoined has the effect of a server that creates a cluster by itself, having no --advertise.
+	bootstrapUnjoined variant = "and bootstrap it without --join while it is cut off"
 
 	memberAway  variant = "while another member is away" // actRollBack
 	sameStart   variant = "to a copy made since its last start"
