@@ -162,7 +162,8 @@ func (w *world) bootstrap(s step) {
 
 // tryBootstrap runs dlm members bootstrap. The checkers judge whether it should have succeeded.
 func (w *world) tryBootstrap(m *machine, expect int) error {
-	return w.ask([]*machine{m}, func(ctx context.Context, c *client.Client) error {
+	const listening = 4 * time.Second // a new server without --join first waits for members
+	return w.askFor(listening+2*time.Second+20*w.plan.rtt, []*machine{m}, func(ctx context.Context, c *client.Client) error {
 		_, err := c.Bootstrap(ctx, "the operator", expect)
 		return err
 	})
@@ -320,6 +321,9 @@ func (w *world) wipe(s step) {
 		m.dir.defect, m.dir.stray = foreign, &stray{exception: silentPeers}
 		w.excuse(m)
 		w.bootstrapAlone(m, 0)
+	case vanished: // a script bootstraps at every start, before any member can have dialed
+		m.dir.defect, m.dir.stray = foreign, &stray{exception: silentPeers}
+		_ = w.tryBootstrap(m, 0)
 	case shortDNSCounted:
 		w.dns.publish(w.zone([]*machine{m}))
 		w.bootstrapAlone(m, len(w.fleet))

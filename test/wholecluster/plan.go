@@ -100,13 +100,12 @@ const (
 
 	keepRunning variant = "and leave them running" // actRemove
 
-	vanished     variant = "of a host that vanishes for a while" // actWipe
+	vanished     variant = "of a host that vanishes for a while, and bootstrap it" // actWipe
 	coldStart    variant = "while all members are down"
 	bootstrapToo variant = "and bootstrap again"
 	shortDNS     variant = "and bootstrap again while DNS omits the others"
 	// shortDNSCounted needs no exception, because the server knows that members are missing.
-	shortDNSCounted variant = "and bootstrap again with an expected count while DNS omits the others"
-	// bootstrapUnjoined has the effect of a server that creates a cluster by itself, having no --advertise.
+	shortDNSCounted   variant = "and bootstrap again with an expected count while DNS omits the others"
 	bootstrapUnjoined variant = "and bootstrap it without --join while it is cut off"
 
 	memberAway  variant = "while another member is away" // actRollBack

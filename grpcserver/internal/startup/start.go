@@ -153,6 +153,8 @@ type Config struct {
 	// MayBeMember says that the server is set up to have other members, so that an empty directory may be
 	// a lost one. Without this and without Join, an empty directory becomes a cluster at once.
 	MayBeMember bool
+	// KnownToOthers says that servers on other machines may have the address, and dial it.
+	KnownToOthers bool
 	// Listening says that the server accepts connections during Open.
 	Listening bool
 	// OnClusterWait is the server's option of this name. It may be nil.
