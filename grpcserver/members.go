@@ -98,6 +98,9 @@ func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.
 	if err == nil {
 		servers, err = s.starter.Bootstrap(ctx, int(r.GetExpect()), permissions)
 	}
+	if errors.Is(err, startup.ErrEarly) {
+		return nil, status.Error(codes.Unavailable, err.Error())
+	}
 	if err == nil {
 		s.audit.Action("found", "an operator is bootstrapping a cluster on this server", caller, "by", audit.Clip(r.GetBy()), "with", s.opts.Join)
 	} else if !errors.Is(err, startup.ErrBusy) {
