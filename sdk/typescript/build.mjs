@@ -11,7 +11,7 @@ const tsc = (...args) => execFileSync(process.execPath, [createRequire(import.me
 
 rmSync("dist", { recursive: true, force: true });
 tsc();
-tsc("--module", "es2022", "--moduleResolution", "bundler", "--outDir", "dist/esm", "--declaration", "false", "--noCheck");
+tsc("--module", "esnext", "--moduleResolution", "bundler", "--outDir", "dist/esm", "--declaration", "false", "--noCheck");
 writeFileSync("dist/esm/package.json", '{ "type": "module" }\n');
 for (const entry of ["index", "testing"]) {
   const names = `export * from "./${entry}.js";\n`;

@@ -55,7 +55,7 @@ export abstract class Backend implements Owner {
     this.holds.delete(hold);
     this.releasing.add(hold);
     if (!hold.request.releaseInBackground || !hold.token) return;
-    for (const name of hold.request.names) this.unawaited.set(name, (this.unawaited.get(name) ?? new Set<Hold>()).add(hold));
+    for (const name of hold.request.names) this.unawaited.getOrInsertComputed(name, () => new Set()).add(hold);
   }
 
   onReleased(hold: Hold): void {

@@ -367,10 +367,7 @@ function awaitedBeside(batch: Call[]): string {
   const isAll = first.unanswered.size === batch.length && batch.every((call) => call.window === first && first.unanswered.has(call.sequence));
   if (isAll) return "";
   const others = new Map<Window, Set<number>>();
-  for (const { window, sequence } of batch) {
-    if (!others.has(window)) others.set(window, new Set(window.unanswered));
-    others.get(window)!.delete(sequence);
-  }
+  for (const { window, sequence } of batch) others.getOrInsertComputed(window, () => new Set(window.unanswered)).delete(sequence);
   const awaited = [...others].filter(([, all]) => all.size > 0).map(([{ handle }, all]) => ({ session: handle, sequences: [...all] }));
   return awaited.length > 0 ? `,"awaited":${JSON.stringify(awaited)}` : "";
 }

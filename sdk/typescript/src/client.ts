@@ -174,7 +174,7 @@ export class Client {
   /** Yields the stored files whose names have a prefix, in the order of the names. */
   async *files(prefix = "", options: QueryOptions = {}): AsyncGenerator<StoredFile, void, undefined> {
     this.#check([], options, ["signal"]);
-    check(typeof prefix === "string" && !/\p{Surrogate}/u.test(prefix), "a prefix must be a well-formed string");
+    check(typeof prefix === "string" && prefix.isWellFormed(), "a prefix must be a well-formed string");
     yield* this.#stream(options, (signal) => this.#backend.queries.files(prefix, signal));
   }
 

@@ -91,7 +91,7 @@ export class Limits {
   }
 
   stopIfUnneeded(): void {
-    if (this.#verifying && ![...this.#of.keys()].some((hold) => hold.isLimited())) this.#verifying.abort();
+    if (this.#verifying && !this.#of.keys().some((hold) => hold.isLimited())) this.#verifying.abort();
   }
 
   /** Returns the higher of the reported and the implied factor. Without either, it assumes the worst. */

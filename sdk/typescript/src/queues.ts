@@ -37,7 +37,7 @@ export class Queues {
   }
 
   append(hold: Hold): void {
-    for (const name of hold.request.queues) this.#byLock.set(name, (this.#byLock.get(name) ?? new Set<Hold>()).add(hold));
+    for (const name of hold.request.queues) this.#byLock.getOrInsertComputed(name, () => new Set()).add(hold);
   }
 
   prepend(front: Queues): void {

@@ -12,7 +12,7 @@ import type { Address, Settings } from "./settings.js";
 const MAX_IDLE = 32; // connections
 const IDLE_TIME = 25_000; // less than the servers and common proxies allow
 const RESERVED_IDLE_TIME = 110_000; // less than the servers allow
-const FAMILY_TIMEOUT = 1000; // Node's 250 ms for each of a name's addresses fail on distant hosts
+const FAMILY_TIMEOUT = 1000; // Node's 500 ms for each of a name's addresses can fail on distant hosts
 const LOOKUP_PATIENCE = 200; // if there is an earlier result
 
 /** Idle connections to one server. */

@@ -35,9 +35,8 @@ export class LossSignal {
 
   constructor(private readonly loss: () => Error | undefined) {
     const native = Object.getPrototypeOf(this.signal) as AbortSignal;
-    if (!prototypes.has(native)) prototypes.set(native, derive(native));
     owners.set(this.signal, this);
-    Object.setPrototypeOf(this.signal, prototypes.get(native)!);
+    Object.setPrototypeOf(this.signal, prototypes.getOrInsertComputed(native, derive));
   }
 
   /** Aborts the signal if there is a loss. That runs its listeners. */

@@ -417,8 +417,7 @@ class Table {
   }
 
   lock(name: string): Lock {
-    if (!this.#locks.has(name)) this.#locks.set(name, new Lock(this, name));
-    return this.#locks.get(name)!;
+    return this.#locks.getOrInsertComputed(name, () => new Lock(this, name));
   }
 
   file(name: string): File {

@@ -49,11 +49,11 @@ export class Worker implements Effects<Hold> {
   readonly #forPartition: Request;
   readonly #share = new Share(this);
   readonly #releases = new Set<Promise<void>>(); // that have no answer yet
+  readonly #settled = Promise.withResolvers<void>();
   #membership?: Hold;
   #following?: Following;
   #joinsAt = -Infinity;
   #left?: { error?: Error };
-  #settle = (): void => {};
   #letExit = (): void => {};
   #cancelTimer = (): void => {};
   #woken = false;
@@ -79,7 +79,7 @@ export class Worker implements Effects<Hold> {
     this.backend.onClose.add(onClose);
     this.#letExit = this.backend.keepRunning();
     this.#wake();
-    await new Promise<void>((resolve) => (this.#settle = resolve));
+    await this.#settled.promise;
     signal?.removeEventListener("abort", onAbort);
     this.backend.onClose.delete(onClose);
     await Promise.all(this.#releases);
@@ -117,7 +117,7 @@ export class Worker implements Effects<Hold> {
     this.#woken = false;
     this.#cancelTimer();
     if (this.#left) {
-      if (!this.#share.isWorking()) this.#settle();
+      if (!this.#share.isWorking()) this.#settled.resolve();
       return;
     }
     const now = this.#now();

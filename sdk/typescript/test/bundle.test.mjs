@@ -4,13 +4,12 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
 import { realServer, temporary } from "./harness.mjs";
 
 const [server, project] = [await realServer(), temporary()];
 mkdirSync(`${project}/node_modules`);
-symlinkSync(fileURLToPath(new URL("..", import.meta.url)), `${project}/node_modules/dlm-client`);
+symlinkSync(`${import.meta.dirname}/..`, `${project}/node_modules/dlm-client`);
 writeFileSync(`${project}/required.cjs`, 'module.exports = { ...require("dlm-client"), ...require("dlm-client/testing") };');
 writeFileSync(
   `${project}/main.mjs`,
