@@ -52,7 +52,7 @@ export function facts(pairs) {
 /**
  * Gives a button its attributes. One that has nothing to do stays focusable, because it may have the
  * focus from its last use.
- * @type {(usable: boolean, onclick: () => void) => Record<string, string | (() => void)>}
+ * @type {(usable: boolean, onclick: () => void) => {onclick?: () => void, "aria-disabled"?: string}}
  */
 export const handler = (usable, onclick) => (usable ? { onclick } : { "aria-disabled": "true" });
 
