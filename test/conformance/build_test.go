@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -88,7 +87,7 @@ func newSuite(t *testing.T) *suite {
 		case "python", "asyncio":
 			s.libraries = append(s.libraries, pythonLibrary(t, name, copyOf(t, s.sdk+"/python/src/dlm")))
 		case "gevent", "eventlet":
-			s.variants = append(s.variants, s.greenLibrary(t, name)...)
+			s.variants = append(s.variants, s.greenLibrary(t, name))
 		case "typescript":
 			s.installTarball(t)
 			s.libraries = append(s.libraries, nodeLibrary(t, s.nodeProject))
@@ -168,8 +167,14 @@ func goLibrary(t *testing.T, tree string, flags ...string) *library {
 // interpreter is the path of Python itself. A version manager's wrapper would start slowly, and
 // take the signals that are meant for the driver.
 var interpreter = sync.OnceValues(func() ([]byte, error) {
-	installed, _ := exec.LookPath(root + "/bin/tools/python/bin/python") // by make sdktest
-	return exec.Command(cmp.Or(os.Getenv("PYTHON"), installed, "python3"), "-c", "import os, sys; print(end=os.path.abspath(sys.executable))").Output()
+	program := os.Getenv("PYTHON")
+	if program == "" {
+		if out, err := exec.Command(root + "/scripts/pythontools").CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("scripts/pythontools: %w\n%s", err, out)
+		}
+		program = root + "/bin/tools/python/bin/python"
+	}
+	return exec.Command(program, "-c", "import os, sys; print(end=os.path.abspath(sys.executable))").Output()
 })
 
 func pythonProgram(t *testing.T) string {
@@ -190,19 +195,14 @@ func pythonLibrary(t *testing.T, name, dir string) *library {
 	}).finish(t)
 }
 
-// greenLibrary returns the blocking API in a program that gevent or eventlet has patched, or nothing if
-// no Python has that module.
-func (s *suite) greenLibrary(t *testing.T, name string) []*library {
-	for _, program := range []string{pythonProgram(t), "/usr/bin/python3"} {
-		if exec.Command(program, "-c", "import "+name).Run() != nil {
-			continue
-		}
-		l := pythonLibrary(t, "python", copyOf(t, s.sdk+"/python/src/dlm"))
-		l.name, l.command = name, []string{program, filepath.Join(filepath.Dir(l.command[2]), "green.py"), name}
-		return []*library{l}
+// greenLibrary returns the blocking API in a program that gevent or eventlet has patched.
+func (s *suite) greenLibrary(t *testing.T, name string) *library {
+	if out, err := exec.Command(pythonProgram(t), "-c", "import "+name).CombinedOutput(); err != nil {
+		t.Fatalf("%s\nset PYTHON to one that has %s, or leave it unset", out, name)
 	}
-	fmt.Printf("skipping %s: no Python has it (Debian's package is python3-%[1]s)\n", name)
-	return nil
+	l := pythonLibrary(t, "python", copyOf(t, s.sdk+"/python/src/dlm"))
+	l.name, l.command = name, []string{pythonProgram(t), filepath.Join(filepath.Dir(l.command[2]), "green.py"), name}
+	return l
 }
 
 // nodeLibrary uses the package that is installed in a project.

@@ -15,8 +15,8 @@ import (
 func (s *suite) testInstallation(t *testing.T) {
 	if slices.ContainsFunc(s.libraries, func(l *library) bool { return l.name == "python" }) {
 		summary.run(t, "python/install-wheel", func(t *testing.T) {
-			if out, err := exec.Command(pythonProgram(t), "-c", "import setuptools, wheel").CombinedOutput(); err != nil {
-				t.Fatalf("%s\nrun make sdktest first, or set PYTHON to one that has pip, setuptools and wheel", out)
+			if out, err := exec.Command(pythonProgram(t), "-c", "import setuptools").CombinedOutput(); err != nil {
+				t.Fatalf("%s\nset PYTHON to one that has pip and setuptools, or leave it unset", out)
 			}
 			dir := copyOf(t, root+"/sdk/python")
 			pip(t, dir, "wheel", "--wheel-dir", "wheels", ".")
@@ -49,13 +49,13 @@ func (s *suite) installWithPnpm(t *testing.T) {
 	source := "git+file://" + absolute(t, root) + "#" + strings.TrimSpace(string(commit)) + "&path:sdk/typescript"
 	project := t.TempDir()
 	must(t, os.WriteFile(project+"/package.json", []byte("{}"), 0o600))
-	command(t, project, "env", "NODE_ENV=production", "npx", "--yes", "pnpm@10.34.10",
+	command(t, project, "env", "NODE_ENV=production", "npx", "--yes", "pnpm@12.31.0",
 		"add", "--store-dir", t.TempDir(), "--allow-build=dlm-client@"+source, source)
 	must(t, os.WriteFile(project+"/example.mjs", firstExample(t, "typescript"), 0o600))
 	s.runExample(t, project, nil, "node", "example.mjs")
 }
 
-// pip builds with the machine's setuptools and wheel, and downloads nothing.
+// pip builds with the machine's setuptools, and downloads nothing.
 func pip(t *testing.T, dir string, args ...string) {
 	command(t, dir, pythonProgram(t), slices.Concat([]string{"-m", "pip"}, args, []string{"--no-index", "--no-build-isolation", "--no-cache-dir"})...)
 }

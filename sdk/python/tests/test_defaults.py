@@ -130,7 +130,7 @@ class OwnWaiters(unittest.TestCase):
         self.server = Server()
         self.addCleanup(self.server.close)
 
-    async def queue(self, lock: dlm.aio.Lock) -> "asyncio.Task[Any]":
+    async def queue(self, lock: dlm.aio.Lock) -> asyncio.Task[Any]:
         """Returns a waiter, once its client knows that it is in the server's queue."""
         waiter = asyncio.create_task(lock.take())
         await asyncio.to_thread(eventually, lambda: any(hold.queued for hold in lock._users.holds.copy()))

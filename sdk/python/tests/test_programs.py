@@ -160,7 +160,7 @@ class Program:
         return granted and lock, lock.release
 
     async def _acquire_in_task(self, lock: Any, how: str) -> bool:
-        """Does what `wait_for` does before Python 3.12."""
+        """Does what a `wait_for` around a task does, without its timer."""
         is_full = len(self.fake.holders(NAME)) >= (self.permits or 1)
         task = asyncio.ensure_future(lock.acquire(timeout=3600))
         if how != "cancel at once":

@@ -18,7 +18,7 @@ SETTLING = 60.0  # longer than a lease, the slowest work and a hanging watch tog
 
 @dataclass(eq=False)
 class Claim:
-    worker: "Worker"
+    worker: Worker
     partition: int = -1
     token: int = 0
     expired: bool = False
@@ -51,10 +51,10 @@ class Fleet:
             action()
         self.now = end
 
-    def members(self) -> list["Worker"]:
+    def members(self) -> list[Worker]:
         return self.joined[: self.partitions]
 
-    def set_joined(self, joined: list["Worker"]) -> None:
+    def set_joined(self, joined: list[Worker]) -> None:
         self.joined = joined
         for worker in self.members():
             worker.token = worker.token or next(self._numbers)
@@ -90,7 +90,7 @@ class Fleet:
         self.started[claim.partition] = max(latest, claim.token)
         self.working.add(claim)
 
-    def count(self, worker: "Worker") -> int:
+    def count(self, worker: Worker) -> int:
         return sum(claim.worker is worker for claim in self.working)
 
     def settle(self) -> None:

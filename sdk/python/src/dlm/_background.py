@@ -15,11 +15,9 @@ import math
 import os
 import sys
 from collections.abc import Callable, Coroutine
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from . import _clock, _green, _native
-
-T = TypeVar("T")
 
 log = logging.getLogger("dlm")
 
@@ -64,7 +62,7 @@ class _Warnings:
 
     def flush(self, timeout: float) -> None:
         if not self.hub and self._logging.acquire(True, timeout):
-            self._log()  # from Python 3.12, no thread can start during the exit
+            self._log()  # the exit would not wait for another thread
 
 
 class Background:
@@ -172,7 +170,7 @@ class Background:
             except Exception as e:
                 self._report(self.loop, {"exception": e})
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         task = self.loop.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

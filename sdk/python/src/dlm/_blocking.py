@@ -8,7 +8,7 @@ import math
 import threading
 import weakref
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from . import _background, _clock, _green, _hold
 from ._backend import END
@@ -24,8 +24,6 @@ from ._promise import Promise
 from ._records import FileInfo, LockInfo
 from ._request import Request
 from ._worker import Run
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 _HANDOVER_WAIT = 5.0  # how long a task blocks its event loop in case a thread releases another task's hold
 
@@ -64,7 +62,7 @@ class _Lost(threading.Event):
 
 
 def _exit_for(block: Block) -> Callable[..., None]:
-    def __exit__(self: "Lock", kind: "type[BaseException] | None", *_: object) -> None:
+    def __exit__(self: Lock, kind: type[BaseException] | None, *_: object) -> None:
         _finish(self._end_meant(block), raises=kind is None)
 
     return __exit__
@@ -121,7 +119,7 @@ class Hold(_Holder, BaseHold):
         """Releases it. Raises LockLost if it had been lost, and RuntimeError if it has been released."""
         _finish(self._end(must_be_first=True), raises=True)
 
-    def __enter__(self) -> "Hold":
+    def __enter__(self) -> Hold:
         """Raises as `release` does if the hold is lost or released, so that the block does not start."""
         if not self.held():
             self.release()
@@ -141,7 +139,7 @@ class Lock(_Holder, BaseLock):
     that means several.
     """
 
-    def __init__(self, client: "Client", request: Request, wait: float) -> None:
+    def __init__(self, client: Client, request: Request, wait: float) -> None:
         super().__init__(client, request, wait)
 
     def _bind_exit(self) -> None:
@@ -201,7 +199,7 @@ class Lock(_Holder, BaseLock):
         """
         _finish(self._end_meant(None), raises=True)
 
-    def __enter__(self) -> "Lock":
+    def __enter__(self) -> Lock:
         block = take_block()
         hold = self._new_hold(self._wait, block)
         if block.statement:
@@ -216,7 +214,7 @@ class Lock(_Holder, BaseLock):
     else:
         __exit__ = ExitMethod(_exit_for)
 
-    def __call__(self, function: F) -> F:
+    def __call__[F: Callable[..., Any]](self, function: F) -> F:
         """Decorates a function, so that each call holds the lock. A generator holds it until it ends."""
         if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError(f"{function.__name__} is asynchronous: use a lock of dlm.aio.Client")
@@ -272,7 +270,7 @@ def _is_excluded(hold: _hold.Hold, others: list[_hold.Hold]) -> bool:
     return bool((len(others) + 1) * fields.get("weight", 1) > room)
 
 
-def _stream(items: Items) -> Generator[Any, None, None]:
+def _stream(items: Items) -> Generator[Any]:
     with contextlib.closing(items):
         for item in items:
             value = item.wait().result()
@@ -328,7 +326,7 @@ class Client(BaseClient[Lock]):
 
         work_in_threads(self._worker(name, partitions, work, ttl), call, stop)
 
-    def observe(self, name: str, *, within: float | None = 15) -> Generator[Leader | None, None, None]:
+    def observe(self, name: str, *, within: float | None = 15) -> Generator[Leader | None]:
         """Yields the leader of an election, or None if there is none, and then each change.
 
         A slow reader may skip states. Raises Unavailable if the state could not be confirmed for
@@ -344,7 +342,7 @@ class Client(BaseClient[Lock]):
         """Asks the cluster whether a token belongs to a current hold of a lock."""
         return cast(bool, _only(self._check(name, token)))
 
-    def files(self, prefix: str = "") -> Generator[FileInfo, None, None]:
+    def files(self, prefix: str = "") -> Generator[FileInfo]:
         """Yields the files whose names have a prefix, in the order of their names."""
         for page in _stream(self._pages(prefix)):
             yield from page
@@ -368,7 +366,7 @@ class Client(BaseClient[Lock]):
         """
         self._close().wait(0 if _green.in_hub() else RELEASE_WAIT)
 
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Client:
         return self
 
     def __exit__(self, *_: object) -> None:

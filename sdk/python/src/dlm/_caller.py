@@ -6,9 +6,7 @@ import functools
 import types
 import weakref
 from collections.abc import Callable
-from typing import Any, TypeVar, cast
-
-F = TypeVar("F", bound=Callable[..., Any])
+from typing import Any, cast
 
 
 class Caller:
@@ -16,7 +14,7 @@ class Caller:
 
     __slots__ = ("__weakref__", "origin", "runner", "task")
 
-    def __init__(self, runner: Any, task: Any, origin: "Caller | None") -> None:
+    def __init__(self, runner: Any, task: Any, origin: Caller | None) -> None:
         self.runner = weakref.ref(runner)  # what a wait suspends
         self.task = weakref.ref(task)  # the runner, unless a task uses the blocking API
         self.origin = origin  # the code that runs such a task's event loop, or has started the task
@@ -89,7 +87,7 @@ class _Eager:
         return types.FunctionType
 
 
-def begins_with(eager: Callable[..., Any]) -> Callable[[F], F]:
+def begins_with[F: Callable[..., Any]](eager: Callable[..., Any]) -> Callable[[F], F]:
     """Makes a call of an `async def` method run `eager` instead, which returns the coroutine.
 
     `wait_for`, `shield` and `gather` run a coroutine in a new task. Only the call shows who is asking.

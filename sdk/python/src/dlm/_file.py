@@ -6,7 +6,7 @@ from typing import Any
 
 
 class Download(io.RawIOBase):
-    def __init__(self, name: str, pieces: Generator[bytes, None, None]) -> None:
+    def __init__(self, name: str, pieces: Generator[bytes]) -> None:
         self.name, self._pieces = name, pieces
         self._error: BaseException | None = None
         self._rest = memoryview(next(pieces, b""))  # so that a missing file fails here, as in `open`

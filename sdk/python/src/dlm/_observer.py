@@ -26,7 +26,7 @@ class Leader:
     value: str
 
 
-Observation = AsyncGenerator[Leader | None, None]  # the current leader, and then each that differs
+Observation = AsyncGenerator[Leader | None]  # the current leader, and then each that differs
 
 
 def _leader_of(lock: dict[str, Any]) -> Leader | None:
@@ -51,7 +51,7 @@ class Observer:
                 yield reported
                 while self._leader == reported:
                     pause = min(self._within / 3, SILENCE if watch.start() else 1.0) * jitter(0.8, 1)
-                    with contextlib.suppress(asyncio.TimeoutError):
+                    with contextlib.suppress(TimeoutError):
                         await asyncio.wait_for(self._changed.wait(), pause)
                     self._changed.clear()
                     confirmed = await self._read(confirmed)

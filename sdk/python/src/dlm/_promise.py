@@ -6,18 +6,16 @@ import math
 import sys
 import weakref
 from collections.abc import Callable, Coroutine
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 from . import _background, _clock, _green, _native
 from ._errors import Error
-
-T = TypeVar("T")
 
 # On Windows, Ctrl-C cannot end a wait. A hub without a timer would report a deadlock.
 _LONGEST_SLEEP = 1.0 if sys.platform == "win32" else 3600.0
 
 
-class Promise(Generic[T]):
+class Promise[T]:
     """Unlike a future, it has no mutex, so a waiter that is interrupted anywhere does no harm."""
 
     __slots__ = ("_error", "_value", "_wakes", "done")
@@ -52,7 +50,7 @@ class Promise(Generic[T]):
             raise self._error
         return cast(T, self._value)
 
-    def wait(self, timeout: float = math.inf) -> "Promise[T]":
+    def wait(self, timeout: float = math.inf) -> Promise[T]:
         """Blocks the calling thread or greenlet until the promise is settled or the time has passed."""
         if self.done:
             return self
@@ -78,8 +76,8 @@ class Promise(Generic[T]):
         return self
 
     async def wait_async(
-        self, timeout: float = math.inf, woken: "asyncio.Future[None] | None" = None, rarely_late: bool = True
-    ) -> "Promise[T]":
+        self, timeout: float = math.inf, woken: asyncio.Future[None] | None = None, rarely_late: bool = True
+    ) -> Promise[T]:
         """Like `wait`, for a task. A cancellation ends only the wait, and shows at once in `woken`."""
         if sys.is_finalizing():
             return self.wait(timeout)
@@ -114,7 +112,7 @@ class _Timeouts:
         self.deadlines: dict[asyncio.Future[None], float] = {}
         self._next = math.inf  # when a timer is certain to ring
 
-    def add(self, woken: "asyncio.Future[None]", timeout: float) -> None:
+    def add(self, woken: asyncio.Future[None], timeout: float) -> None:
         loop = woken.get_loop()
         deadline = self.deadlines[woken] = loop.time() + timeout
         if deadline < self._next:
@@ -144,7 +142,7 @@ def _timeouts_of(loop: asyncio.AbstractEventLoop) -> _Timeouts:
     return timeouts
 
 
-def fulfil(
+def fulfil[T](
     result: Promise[T], work: Coroutine[Any, Any, T], interrupted: Callable[[], Exception]
 ) -> asyncio.Task[Any]:
     """Settles a promise with the outcome of a new task, which can be cancelled."""
@@ -158,6 +156,6 @@ def fulfil(
     return task
 
 
-def resolve(future: "asyncio.Future[None]") -> None:
+def resolve(future: asyncio.Future[None]) -> None:
     if not future.done():
         future.set_result(None)

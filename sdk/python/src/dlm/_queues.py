@@ -30,7 +30,7 @@ class Queues:
         for name in hold.queues:
             self.by_lock.setdefault(name, {})[hold] = None
 
-    def prepend(self, front: "Queues") -> None:
+    def prepend(self, front: Queues) -> None:
         for name, queue in front.by_lock.items():
             self.by_lock[name] = queue | self.by_lock.get(name, {})
 

@@ -34,7 +34,7 @@ class Reader:
     async def check(self, name: str, token: int) -> bool:
         return bool((await self._call(path_of("locks", name, "check"), {"token": token})).body["current"])
 
-    async def files(self, prefix: str) -> AsyncGenerator[list[FileInfo], None]:
+    async def files(self, prefix: str) -> AsyncGenerator[list[FileInfo]]:
         query = {"prefix": prefix}
         while True:
             page = (await self._call("/v1/files?" + urllib.parse.urlencode(query))).body
@@ -43,7 +43,7 @@ class Reader:
                 return
             query["after"] = page["next"]
 
-    async def read(self, file: str, offset: int) -> AsyncGenerator[bytes, None]:
+    async def read(self, file: str, offset: int) -> AsyncGenerator[bytes]:
         """Yields a file up to the end that it had at first. A download that breaks is continued."""
         first: Reply | None = None
         end, progressed = math.inf, _clock.now()
@@ -89,7 +89,7 @@ class Reader:
         if not exchange.body and not exchange.ended:
             arrived = asyncio.Event()
             exchange.on_end = lambda _: arrived.set()
-            with contextlib.suppress(asyncio.TimeoutError):
+            with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(arrived.wait(), max(_SILENCE, 4 * self._cluster.hedge(1.0)))
         return exchange.drain()
 

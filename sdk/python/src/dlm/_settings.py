@@ -11,11 +11,10 @@ import ssl
 import urllib.parse
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from ._errors import InvalidArgument
 
-T = TypeVar("T")
 Path = str | os.PathLike[str]
 
 _FILE_LIMIT = 1 << 20
@@ -49,7 +48,7 @@ def parse_address(text: str) -> Address:
     raise InvalidArgument(f"invalid server address {text!r}: expected HOST:PORT or https://HOST:PORT")
 
 
-class Reloading(Generic[T]):
+class Reloading[T]:
     """A value that is loaded again when its files change. A failed reload keeps the previous value."""
 
     def __init__(self, paths: Sequence[Path], load: Callable[[], T]) -> None:
@@ -112,7 +111,7 @@ def _load_token(path: Path) -> str:
     return _checked_token(_read_text(path), path)
 
 
-def _same(value: T) -> T:
+def _same[T](value: T) -> T:
     """Unlike a lambda, it can be pickled."""
     return value
 
@@ -228,5 +227,5 @@ class Settings:
                     f"refusing to send the access token to {address} without TLS: set DLM_CA, or use https://"
                 )
 
-    def __deepcopy__(self, _: object) -> "Settings":
+    def __deepcopy__(self, _: object) -> Settings:
         return self  # it never changes, and an SSLContext cannot be copied

@@ -5,9 +5,7 @@ Workers in all languages follow one convention, which docs/protocol.md describes
 
 import math
 from collections.abc import Collection
-from typing import Generic, Protocol, TypeVar
-
-H = TypeVar("H")  # an acquire of one partition, and later its hold
+from typing import Protocol
 
 PAUSE = 1.0  # before anything that has ended or failed is repeated
 MOST_WAITING = 64  # acquires, so that the session's window has room for the application's own
@@ -28,8 +26,11 @@ def share_of(partitions: int, members: Collection[int], own: int) -> int | None:
     return (partitions + len(members) - 1 - rank) // len(members)
 
 
-class Effects(Protocol[H]):
-    """None of these may call the Share before it has returned."""
+class Effects[H](Protocol):
+    """None of these may call the Share before it has returned.
+
+    An `H` is an acquire of one partition, and later its hold.
+    """
 
     def ask(self) -> H:
         """Begins an acquire of any partition. `on_grant` or `on_loss` follows, unless it is released."""
@@ -46,7 +47,7 @@ class Effects(Protocol[H]):
     def stop_work(self, partition: int) -> None: ...
 
 
-class Share(Generic[H]):
+class Share[H]:
     """The partitions of one worker. Call `advance` after each change, and at the moment that it returns."""
 
     def __init__(self, effects: Effects[H]) -> None:

@@ -39,7 +39,7 @@ def _is_final(error: BaseException) -> bool:
 class Run:
     """One call of the work. Any thread may call its methods."""
 
-    def __init__(self, worker: "Worker", partition: int, hold: Hold) -> None:
+    def __init__(self, worker: Worker, partition: int, hold: Hold) -> None:
         self.partition, self.hold, self._worker = partition, hold, worker
         self.stopping = False
         self._ticket = {"unclaimed": True}  # a pop is atomic, and needs no mutex

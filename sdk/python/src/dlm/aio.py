@@ -7,7 +7,7 @@ import inspect
 import math
 import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Literal, cast
 
 from . import _clock, _green, _hold
 from ._backend import END
@@ -25,8 +25,6 @@ from ._request import Request
 from ._users import Attempt
 
 __all__ = ["Client", "Hold", "Lock"]
-
-F = TypeVar("F", bound=Callable[..., Coroutine[Any, Any, Any]])
 
 
 def _current_task() -> Any:
@@ -63,7 +61,7 @@ class _Lost(asyncio.Event):
 
 
 def _exit_for(block: Block) -> Callable[..., Coroutine[Any, Any, None]]:
-    async def __aexit__(self: "Lock", kind: "type[BaseException] | None", *_: object) -> None:
+    async def __aexit__(self: Lock, kind: type[BaseException] | None, *_: object) -> None:
         await _finish(self, lambda: self._end_meant(block), raises=kind is None)
 
     return __aexit__
@@ -72,7 +70,7 @@ def _exit_for(block: Block) -> Callable[..., Coroutine[Any, Any, None]]:
 _plain_exit = _exit_for(Block())
 
 
-def _precedes_release(write: F) -> F:
+def _precedes_release[F: Callable[..., Coroutine[Any, Any, Any]]](write: F) -> F:
     """Notes each call, because `create_task` starts its coroutine only in the next turn of the loop."""
 
     def call(self: Holder, /, *args: Any, **kwargs: Any) -> Any:
@@ -137,7 +135,7 @@ class Hold(_Holder, BaseHold):
         """Releases it. Raises LockLost if it had been lost, and RuntimeError if it has been released."""
         await _finish(self, lambda: self._end(must_be_first=True), raises=True)
 
-    async def __aenter__(self) -> "Hold":
+    async def __aenter__(self) -> Hold:
         """Raises as `release` does if the hold is lost or released, so that the block does not start."""
         if not self.held():
             await self.release()
@@ -153,7 +151,7 @@ class Lock(_Holder, BaseLock):
     Tasks can share one, as they share the locks and semaphores of `asyncio`.
     """
 
-    def __init__(self, client: "Client", request: Request, wait: float) -> None:
+    def __init__(self, client: Client, request: Request, wait: float) -> None:
         super().__init__(client, request, wait)
 
     def _bind_exit(self) -> None:
@@ -197,7 +195,7 @@ class Lock(_Holder, BaseLock):
         """
         await self._call_release()
 
-    async def __aenter__(self) -> "Lock":
+    async def __aenter__(self) -> Lock:
         return self._copy_for(await self._acquire(self._new_hold(self._wait, take_block())))
 
     if TYPE_CHECKING:
@@ -207,7 +205,7 @@ class Lock(_Holder, BaseLock):
     else:
         __aexit__ = ExitMethod(_exit_for)
 
-    def __call__(self, function: F) -> F:
+    def __call__[F: Callable[..., Coroutine[Any, Any, Any]]](self, function: F) -> F:
         """Decorates an `async def` function, so that each call holds the lock."""
         if not inspect.iscoroutinefunction(function):
             raise TypeError(f"{function!r} is not a coroutine function: use `async with` inside it")
@@ -231,7 +229,7 @@ class Lock(_Holder, BaseLock):
             return False
         return True
 
-    async def _acquire(self, hold: _hold.Hold, sleep: "asyncio.Future[None] | None" = None) -> _hold.Hold:
+    async def _acquire(self, hold: _hold.Hold, sleep: asyncio.Future[None] | None = None) -> _hold.Hold:
         try:
             self._begin(hold)
             (await hold.granted.wait_async(woken=sleep)).result()
@@ -246,7 +244,7 @@ class Lock(_Holder, BaseLock):
         await _finish(self, lambda: self._end_meant(None, asker), raises=True)
 
 
-async def _stream(items: Items) -> AsyncGenerator[Any, None]:
+async def _stream(items: Items) -> AsyncGenerator[Any]:
     with contextlib.closing(items):
         for item in items:
             value = (await item.wait_async()).result()
@@ -284,7 +282,7 @@ class Client(BaseClient[Lock]):
         worker = self._worker(name, partitions, work, ttl)
         await work_in_tasks(worker, lambda run: work(run.partition, Hold(self._lock_of(run), run.hold)))
 
-    async def observe(self, name: str, *, within: float | None = 15) -> AsyncGenerator[Leader | None, None]:
+    async def observe(self, name: str, *, within: float | None = 15) -> AsyncGenerator[Leader | None]:
         """Yields the leader of an election, or None if there is none, and then each change.
 
         A slow reader may skip states. Raises Unavailable if the state could not be confirmed for
@@ -302,14 +300,14 @@ class Client(BaseClient[Lock]):
         """Asks the cluster whether a token belongs to a current hold of a lock."""
         return cast(bool, await _only(self._check(name, token)))
 
-    async def files(self, prefix: str = "") -> AsyncGenerator[FileInfo, None]:
+    async def files(self, prefix: str = "") -> AsyncGenerator[FileInfo]:
         """Yields the files whose names have a prefix, in the order of their names."""
         async with contextlib.aclosing(_stream(self._pages(prefix))) as pages:
             async for page in pages:
                 for file in page:
                     yield file
 
-    async def read(self, file: str, *, offset: int = 0) -> AsyncGenerator[bytes, None]:
+    async def read(self, file: str, *, offset: int = 0) -> AsyncGenerator[bytes]:
         """Yields a file on the server in pieces, up to its present end. It needs no lock.
 
         The stream survives a failover. NotFound means that there is no such file, or that it was deleted
@@ -326,7 +324,7 @@ class Client(BaseClient[Lock]):
         """
         await self._close().wait_async(RELEASE_WAIT)
 
-    async def __aenter__(self) -> "Client":
+    async def __aenter__(self) -> Client:
         return self
 
     async def __aexit__(self, *_: object) -> None:
