@@ -1,6 +1,7 @@
 """Explicit holds, the rule of the shared object, and objects that behave like ordinary ones."""
 
 import asyncio
+import contextlib
 import copy
 import gc
 import inspect
@@ -28,6 +29,21 @@ class WithFake(unittest.TestCase):
 
     def slots_taken(self) -> list[int]:
         return [slot for holder in self.client.lookup("gpus").holders for slot in holder.slots]
+
+
+class Blocks(WithFake):
+    def test_dropped_exit_stack_keeps_the_lock(self) -> None:
+        with contextlib.ExitStack() as stack:
+            held = stack.enter_context(self.lock)
+            stack.pop_all()
+        gc.collect()
+        self.assertTrue(held.held())
+        held.release()
+
+    def test_statement_is_recognized_also_after_the_interpreter_has_optimized_it(self) -> None:
+        for _ in range(100):
+            with self.lock as held:
+                self.assertTrue(held._hold.in_statement)
 
 
 class Explicit(WithFake):
@@ -257,7 +273,7 @@ class Ordinary(WithFake):
     def test_acquire_and_release_are_coroutine_functions(self) -> None:
         lock = self.fake.aio_client().lock("a")
         for function in lock.acquire, lock.release, dlm.aio.Lock.acquire:
-            self.assertTrue(inspect.iscoroutinefunction(function) and asyncio.iscoroutinefunction(function))
+            self.assertTrue(inspect.iscoroutinefunction(function))
         self.assertEqual(list(inspect.signature(lock.acquire).parameters), ["blocking", "timeout"])
         self.assertEqual(
             (lock.acquire.__name__, lock.acquire.__doc__), ("acquire", type(lock).acquire.__doc__)

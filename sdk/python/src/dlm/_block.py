@@ -8,24 +8,27 @@ They look in the class. A program that calls `lock.__exit__` itself finds a plai
 """
 
 import functools
+import opcode
+import sys
 import weakref
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar
+from types import FrameType
+from typing import Any
 
 from . import _native
 from ._hold import Hold
 
-R = TypeVar("R")
+_LOAD_SPECIAL = opcode.opmap.get("LOAD_SPECIAL")  # how a `with` statement looks up its two methods
 
 _latest = _native.thread_local()
 
 
 class Block:
     hold: Hold | None = None
-    statement: "weakref.ref[Any] | None" = None  # dies when a `with` statement is over, however it ends
+    statement: weakref.ref[Any] | None = None  # dies when a `with` statement is over, however it ends
 
 
-class ExitMethod(Generic[R]):
+class ExitMethod[R]:
     def __init__(self, function_for: Callable[[Block], Callable[..., R]]) -> None:
         self._function_for = function_for
 
@@ -35,8 +38,14 @@ class ExitMethod(Generic[R]):
         if lock is not None:
             # Not a real bound method: the interpreter may take that apart, and free it, before it calls it.
             method = functools.partial(method, lock)
-            block.statement = weakref.ref(method)
+            if _is_entering_statement(sys._getframe().f_back):
+                block.statement = weakref.ref(method)
         return method
+
+
+def _is_entering_statement(frame: FrameType | None) -> bool:
+    """An ExitStack makes the same lookup, but a program may drop it and keep the lock, as with `pop_all`."""
+    return frame is not None and frame.f_code.co_code[frame.f_lasti] == _LOAD_SPECIAL
 
 
 def take_block() -> Block:
