@@ -6,7 +6,7 @@
 # and replaces the stage "root", so it pulls nothing.
 #
 # The official image ignores the toolchain line of go.mod, so its tag repeats that version.
-FROM --platform=$BUILDPLATFORM golang:1.26.12 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27.5 AS build
 ARG TARGETARCH
 WORKDIR /src
 COPY . .

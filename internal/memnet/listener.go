@@ -3,7 +3,7 @@
 //
 // gRPC's bufconn does not suit, for two reasons. A deadline that was lifted can still fail a later
 // read, which net/http takes for a hang-up. Each dial also starts timers that are already due, and
-// the race detector of Go 1.26 crashes if two threads do that in one bubble (golang/go#78156).
+// the race detector can crash if two threads do that in one bubble (golang/go#78156).
 package memnet
 
 import (

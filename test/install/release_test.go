@@ -38,7 +38,7 @@ func newStubProject(t *testing.T) stubProject {
 	p.write("README.md", "figures")
 	p.write("bin/artifacts/SHA256SUMS", "")
 	p.write("test/search/kept", "")
-	p.write("tools/go.mod", "require (\n\tgithub.com/bufbuild/buf v1.2.3 // indirect\n)\n")
+	p.write("tools/buf/go.mod", "require (\n\tgithub.com/bufbuild/buf v1.2.3 // indirect\n)\n")
 	p.write(".gitignore", "bin\n")
 	p.write("test/compat/libraries/8.10/commit", "1234567\n")
 	for _, name := range []string{"bin/make", "bin/go", ".ci/run", ".ci/install"} {

@@ -135,7 +135,7 @@ func TestHunt(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write("go.mod", "module m\n\ngo 1.26\n")
+	write("go.mod", "module m\n\ngo 1.27\n")
 	write("m/m.go", "package m\n\nfunc Twice(n int) int {\n	return 2 * n\n}\n\nfunc Unused() int {\n	return 1\n}\n")
 	write("m/m_test.go", "package m\n\nimport \"testing\"\n\nfunc TestTwice(t *testing.T) {\n	if n := Twice(1); n != 2 {\n		t.Fatal(\"not 2 but\", n)\n	}\n}\n")
 	// What sim/cmd does, for this purpose.

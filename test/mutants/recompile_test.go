@@ -35,7 +35,7 @@ func TestImportersAreReusedUnlessTheyInlineTheMutant(t *testing.T) {
 	testsize.Slow(t)
 	w := &workshop{goTool: "go", root: t.TempDir(), dir: t.TempDir()}
 	for name, text := range map[string]string{
-		"go.mod": "module m\n\ngo 1.26\n",
+		"go.mod": "module m\n\ngo 1.27\n",
 		// The go command's own cache must not know these packages.
 		"m/m.go": "package m\n\n// " + w.root + "\n\n//go:noinline\nfunc Called() int {\n\treturn 1\n}\n\n" +
 			"func Inlined() int {\n\treturn 10\n}\n",

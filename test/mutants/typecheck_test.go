@@ -10,7 +10,7 @@ import (
 func TestTypeCheck(t *testing.T) {
 	root := t.TempDir()
 	err := os.CopyFS(root, fstest.MapFS{
-		"go.mod":   {Data: []byte("module m\n\ngo 1.26\n")},
+		"go.mod":   {Data: []byte("module m\n\ngo 1.27\n")},
 		"a/a.go":   {Data: []byte("package a\ntype T struct{}\nfunc one() int {\nn := 1\nreturn n\n}\n")},
 		"a/use.go": {Data: []byte("package a\nvar _ = one()\n")},
 		"b/b.go":   {Data: []byte("package b\nimport \"m/a\"\nvar V a.T\n")},

@@ -24,7 +24,7 @@ var (
 // module writes the packages to a new directory, with from replaced by to.
 func module(t *testing.T, packages map[string]string, from, to string) string {
 	t.Helper()
-	files := fstest.MapFS{"go.mod": {Data: []byte("module m\n\ngo 1.26\n")}}
+	files := fstest.MapFS{"go.mod": {Data: []byte("module m\n\ngo 1.27\n")}}
 	for name, text := range packages {
 		text = "package " + name + "\n" + strings.ReplaceAll(text, from, to)
 		files[name+"/a.go"] = &fstest.MapFile{Data: []byte(text)}

@@ -17,7 +17,7 @@ func TestPlantedErrors(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
-			for name, text := range map[string]string{"go.mod": "module planted\ngo 1.26\n", "doc.go": "package p", c.file: "package p; " + c.code} {
+			for name, text := range map[string]string{"go.mod": "module planted\ngo 1.27\n", "doc.go": "package p", c.file: "package p; " + c.code} {
 				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 					t.Fatal(err)
 				}

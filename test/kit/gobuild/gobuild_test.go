@@ -11,7 +11,7 @@ import (
 
 // project has a program, and a module whose test builds that program without importing it.
 var project = map[string]string{
-	"go.mod": "module product\ngo 1.26\n",
+	"go.mod": "module product\ngo 1.27\n",
 	"program/main.go": `package main
 		import _ "product/library"
 		func main() {}`,
@@ -22,7 +22,7 @@ var project = map[string]string{
 	"library/assets/text/greeting": "hello",
 	"unrelated/unrelated.go":       "package unrelated",
 
-	"tests/go.mod": "module tests\ngo 1.26\n",
+	"tests/go.mod": "module tests\ngo 1.27\n",
 	"tests/program_test.go": `package gobuild
 		import "testing"
 		func TestProgram(t *testing.T) { Command{Dir: ".."}.Build(t, t.TempDir(), "./program") }`,
