@@ -22,10 +22,18 @@ async def in_child(lock):
     return held
 
 
-def fork(lock):
+def fork(command):
+    """Runs outside any task. A child cannot exit through its parent's task: asyncio raises an error there."""
     if pid := os.fork():
-        return common.wait_for_child(pid)
-    common.leave_child(asyncio.run(in_child(lock)))
+        try:
+            common.reply(command, common.wait_for_child(pid))
+        except RuntimeError as e:
+            common.reply(command, common.describe_error(e))
+        return
+    try:
+        common.leave_child(asyncio.run(in_child(objects[command["hold"]])))
+    except (Exception, asyncio.CancelledError) as e:  # or it would go on with the parent's loop
+        raise SystemExit(repr(e)) from e
 
 
 async def acquire_again(lock, command):
@@ -131,8 +139,6 @@ async def do(command):
             await lock
         case "block":
             return common.block(command, lock)
-        case "fork":
-            return fork(lock)
         case "share":
             async with lock:
                 return {"token": str(lock.token)}
@@ -149,8 +155,6 @@ async def run(command):
     try:
         fields = await do(command)
     except (Exception, asyncio.CancelledError) as e:
-        if os.getpid() != parent:
-            raise SystemExit(repr(e)) from e
         fields = common.describe_error(e)
     common.reply(command, fields)
     if "then" in command:
@@ -158,9 +162,12 @@ async def run(command):
 
 
 def start(command):
-    tasks[command["id"]] = loop.create_task(run(command))
+    if command["op"] == "fork":
+        fork(command)
+    else:
+        tasks[command["id"]] = loop.create_task(run(command))
 
 
-parent, loop = os.getpid(), asyncio.new_event_loop()
+loop = asyncio.new_event_loop()
 common.read_commands(lambda command: loop.call_soon_threadsafe(start, command))
 loop.run_forever()

@@ -5,6 +5,7 @@ import ctypes
 import json
 import logging
 import os
+import posix
 import select
 import sys
 import threading
@@ -56,7 +57,8 @@ def read_commands(handle):
 
 
 def reply(command, fields=None):
-    os.write(1, json.dumps({"id": command["id"], **(fields or {})}).encode() + b"\n")
+    """It avoids os.write, in which eventlet yields, and then refuses a second writer."""
+    posix.write(1, json.dumps({"id": command["id"], **(fields or {})}).encode() + b"\n")
 
 
 def describe_error(error):
