@@ -88,7 +88,7 @@ func TestDocs(t *testing.T) {
 		}
 	}
 	_, codes, _ := strings.Cut(help.ExitTable(exit.All()), "\n")
-	fmt.Fprintf(&b, "\n## Global flags\n\n```\n%s```\n\n## Exit codes\n\n```\n%s\n```\n", root.PersistentFlags().FlagUsagesWrapped(100), codes)
+	fmt.Fprintf(&b, "\n## Global flags\n\n```\n%s```\n\n## Exit codes\n\n```\n%s\n```\n", flagTable(root.PersistentFlags()), codes)
 	for _, cmd := range root.Commands() {
 		document(t, &b, cmd)
 	}
@@ -170,11 +170,25 @@ func (r *reference) flags(cmd *cobra.Command) {
 		shared[link] = append(shared[link], "`--"+f.Name+"`")
 	})
 	if fresh.HasFlags() {
-		fmt.Fprintf(r, "```\n%s```\n\n", fresh.FlagUsagesWrapped(100))
+		fmt.Fprintf(r, "```\n%s```\n\n", flagTable(fresh))
 	}
 	for _, link := range links {
 		fmt.Fprintf(r, "As in %s: %s.\n\n", link, strings.Join(shared[link], ", "))
 	}
+}
+
+// flagTable lists flags without the "[=true|false]" that pflag adds to a boolean one, and that dlm's help lacks.
+func flagTable(flags *pflag.FlagSet) string {
+	plain := pflag.NewFlagSet("", pflag.ContinueOnError)
+	plain.SortFlags = flags.SortFlags
+	flags.VisitAll(func(f *pflag.Flag) {
+		copied := *f
+		if f.Value.Type() == "bool" {
+			copied.Value = struct{ pflag.Value }{f.Value} // hides the method IsBoolFlag
+		}
+		plain.AddFlag(&copied)
+	})
+	return plain.FlagUsagesWrapped(100)
 }
 
 // fields documents the JSON fields of a type, and requires a doc tag on each.

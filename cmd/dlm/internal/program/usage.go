@@ -3,7 +3,6 @@ package program
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -125,11 +124,10 @@ func flagError(cmd *cobra.Command, err error) error {
 	if !ok {
 		return err
 	}
-	number, ok := invalid.Unwrap().(*strconv.NumError)
-	if !ok {
+	expected := expectedValue(invalid.GetFlag(), invalid.GetValue())
+	if expected == "" {
 		return err
 	}
-	expected := expectedValue(cmd, invalid.GetFlag().Name, errors.Is(number, strconv.ErrRange))
 	return fmt.Errorf("invalid argument %q for %q flag: %s", invalid.GetValue(), flagNames(invalid.GetFlag()), expected)
 }
 
@@ -186,25 +184,23 @@ func Parses(args []string) bool {
 	return cmd.Flags().Changed("help") || cmd.ValidateArgs(cmd.Flags().Args()) == nil
 }
 
-// expectedValue says which values a flag takes. large means that the given number was out of range.
-func expectedValue(cmd *cobra.Command, name string, large bool) string {
-	kind := ""
-	if f := cmd.Flag(name); f != nil {
-		kind = f.Value.Type()
-	}
-	switch {
-	case kind == "bool" && name == "watch":
-		return "takes no value; set the period with --interval, as in '--watch --interval 2s'"
-	case kind == "bool":
-		return fmt.Sprintf("takes no value; write just --%s", name)
-	case kind == "uint8":
+// expectedValue says why a flag has rejected a value, or returns "" if the flag's own error says enough.
+func expectedValue(f *pflag.Flag, value string) string {
+	switch f.Value.Type() {
+	case "bool":
+		if f.Name == "watch" {
+			return "takes no value; set the period with --interval, as in '--watch --interval 2s'"
+		}
+		return fmt.Sprintf("takes no value; write just --%s", f.Name)
+	case "uint8":
 		return "must be a whole number from 0 to 255"
-	case large:
-		return "the number is too large"
-	case strings.HasPrefix(kind, "float"):
-		return "must be a number"
+	case "int", "intSlice", "uint", "uint16", "uint64":
+		if value != "" && strings.Trim(value, "0123456789") == "" && value[0] != '0' {
+			return "the number is too large"
+		}
+		return "must be a whole number, 0 or more"
 	}
-	return "must be a whole number, 0 or more"
+	return ""
 }
 
 func subcommandName(cmd *cobra.Command) string { return cmdline.SubcommandName(cmd) }
