@@ -283,11 +283,11 @@ sdktest: build ## test: lint, type-check and unit-test the Python and TypeScript
 	@scripts/sdktest
 
 .PHONY: servicetest
-servicetest: build ## test: lint, type-check and test examples/python with Celery, Django and FastAPI (needs Python 3.11)
+servicetest: build ## test: lint, type-check and test examples/python with Celery, Django and FastAPI (needs Python)
 	@scripts/servicetest
 
 .PHONY: javatest
-javatest: build ## test: lint and test the Java libraries, run their README's code, and compare them with the last release (needs Maven and two JDKs): FORMAT=1
+javatest: build ## test: lint and test the Java libraries, run their README's code, and compare them with the last release (needs Maven): FORMAT=1
 	@GO='$(GO)' FORMAT='$(FORMAT)' scripts/javatest
 
 .PHONY: frameworktest
@@ -453,7 +453,7 @@ $(TOOLS)/gofumpt: tools/go.mod
 	$(GO) -C tools build -buildvcs=false -o ../$@ mvdan.cc/gofumpt
 $(TOOLS)/staticcheck: tools/go.mod
 	$(GO) -C tools build -buildvcs=false -o ../$@ honnef.co/go/tools/cmd/staticcheck
-$(TOOLS)/nfpm: tools/nfpm/go.mod # a module of its own: it needs more than all other tools but buf
+$(TOOLS)/nfpm: tools/nfpm/go.mod # a module of its own, as it has many dependencies
 	$(GO) -C tools/nfpm build -buildvcs=false -o ../../$@ github.com/goreleaser/nfpm/v2/cmd/nfpm
 $(TOOLS)/cyclonedx-gomod: tools/sbom/go.mod
 	$(GO) -C tools/sbom build -buildvcs=false -o ../../$@ github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod

@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           cache-dependency-path: "**/go.sum"
       - name: Allow user namespaces, which Chromium's sandbox needs
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
@@ -31,7 +31,7 @@ jobs:
           TEST_TIMEOUT: 20m # a test that hangs shows its goroutines before the job ends
 
   libraries:
-    runs-on: ubuntu-24.04 # it also has the newer JDK that the tests of virtual threads need
+    runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
@@ -39,19 +39,18 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           cache-dependency-path: "**/go.sum"
-      # These are the oldest versions that the libraries support.
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.10"
+          python-version: "3.15"
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
           cache: maven
       - run: make --keep-going sdktest javatest
 
@@ -65,6 +64,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true # the runner's own copy may lack the standard library's fixes
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
