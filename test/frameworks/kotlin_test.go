@@ -20,7 +20,7 @@ func TestKotlin(t *testing.T) {
 	recipe := filepath.Join(dir, "Recipe.kt")
 	check(t, os.WriteFile(recipe, fromJavaReadme(t, "(?ms)^```kotlin\n(.*?)^```$"), 0o644))
 	runJava(t, classPath, "org.jetbrains.kotlin.cli.jvm.K2JVMCompiler", "-Werror", "-no-stdlib",
-		"-jvm-target", "17", "-cp", classPath, "-d", dir, recipe, "testdata/kotlin/Cancellation.kt")
+		"-jvm-target", "25", "-cp", classPath, "-d", dir, recipe, "testdata/kotlin/Cancellation.kt")
 
 	server, err := rig.StartServer("../../bin/server", t.TempDir())
 	check(t, err)
@@ -39,7 +39,7 @@ func kotlinClassPath(t *testing.T, dir string) string {
 
 	listing := filepath.Join(dir, "classpath")
 	maven(t, "testdata/kotlin", "-Dmdep.outputFile="+listing,
-		"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath")
+		"org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath")
 	kotlin, err := os.ReadFile(listing)
 	check(t, err)
 	return strings.Join([]string{dir, jar, string(kotlin)}, string(filepath.ListSeparator))

@@ -56,16 +56,13 @@ func TestModules(t *testing.T) {
 	}
 	t.Run("jlink", func(t *testing.T) {
 		image := filepath.Join(t.TempDir(), "image")
-		run(t, exec.Command("jlink", "-J"+quickStart, "-p", modulePath, "--add-modules", "shop,jdk.crypto.ec", "--output", image))
+		run(t, exec.Command("jlink", "-J"+quickStart, "-p", modulePath, "--add-modules", "shop", "--output", image))
 		runShop(t, filepath.Join(image, "bin/java"))
 	})
-	t.Run("Unsafe denied", func(t *testing.T) {
-		const deny = "--sun-misc-unsafe-memory-access=deny"
-		newer := strings.TrimSpace(run(t, exec.Command("../../scripts/newer-java")))
-		if exec.Command(newer, deny, "-version").Run() != nil {
-			t.Skip("this needs Java 23 or later in NEWER_JAVA_HOME")
-		}
+	// The JVM warns of a use of Unsafe even if the caller could do without it.
+	t.Run("no Unsafe", func(t *testing.T) {
 		// Makes Unsafe visible to the client, as it is on the class path.
-		runShop(t, newer, deny, "-p", modulePath, "--add-modules=jdk.unsupported", "--add-reads=dlm.client=jdk.unsupported")
+		runShop(t, "java", "--sun-misc-unsafe-memory-access=warn", "-p", modulePath,
+			"--add-modules=jdk.unsupported", "--add-reads=dlm.client=jdk.unsupported")
 	})
 }

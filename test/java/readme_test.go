@@ -76,9 +76,20 @@ func buildProject(t *testing.T) string {
 	if len(jars) != 1 {
 		t.Fatalf("the client brings dependencies: %q", jars)
 	}
+	requireCopied(t, jars[0])
 	requireRelocated(t, jars[0])
 	requireProtobufLicense(t, jars[0])
 	return filepath.Join(dir, "target/classes") + string(filepath.ListSeparator) + jars[0]
+}
+
+func requireCopied(t *testing.T, path string) {
+	installed, err := os.Stat(path)
+	check(t, err)
+	built, err := os.Stat(builtJar(t, "dlm-client"))
+	check(t, err)
+	if os.SameFile(installed, built) {
+		t.Errorf("%s is a hard link, so the next build would overwrite it", path)
+	}
 }
 
 func requireRelocated(t *testing.T, path string) {

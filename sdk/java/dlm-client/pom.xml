@@ -26,6 +26,7 @@
     <dependency>
       <groupId>net.jqwik</groupId>
       <artifactId>jqwik</artifactId>
+      <!-- Later releases forbid use by coding agents, and print instructions for them in each run. -->
       <version>1.9.3</version>
       <scope>test</scope>
       <!-- Its older platform would replace that of JUnit. -->
@@ -39,7 +40,7 @@
     <dependency>
       <groupId>org.ow2.asm</groupId>
       <artifactId>asm</artifactId>
-      <version>9.10.1</version>
+      <version>9.11.1</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -105,34 +106,4 @@
       </plugin>
     </plugins>
   </build>
-
-  <profiles>
-    <profile>
-      <id>virtual-threads</id>
-      <activation>
-        <property>
-          <name>newerJava</name>
-        </property>
-      </activation>
-      <build>
-        <plugins>
-          <plugin>
-            <artifactId>maven-surefire-plugin</artifactId>
-            <executions>
-              <execution>
-                <id>virtual-threads</id>
-                <goals>
-                  <goal>test</goal>
-                </goals>
-                <configuration>
-                  <jvm>${newerJava}</jvm>
-                  <test>VirtualThreadsTest</test>
-                </configuration>
-              </execution>
-            </executions>
-          </plugin>
-        </plugins>
-      </build>
-    </profile>
-  </profiles>
 </project>

@@ -41,7 +41,7 @@ final class Load {
       ready.countDown();
       ready.await();
       while (running) {
-        try (AutoCloseable unused = mutex.acquire()) {
+        try (var _ = mutex.acquire()) {
           if (contended && lastOwner.getAndSet(id) != id) {
             ownerChanges.increment();
           }

@@ -32,11 +32,10 @@ public final class Main {
   }
 
   public static void main(String[] args) throws InterruptedException {
-    Thread.setDefaultUncaughtExceptionHandler(
-        (thread, failure) -> {
-          failure.printStackTrace();
-          Runtime.getRuntime().halt(1);
-        });
+    Thread.setDefaultUncaughtExceptionHandler((thread, failure) -> {
+      failure.printStackTrace();
+      Runtime.getRuntime().halt(1);
+    });
     new Main(args[0], args[1]).serve(new Scanner(System.in, UTF_8));
     System.exit(0);
   }

@@ -143,11 +143,10 @@ public interface LockRequest {
   default <E extends Exception> void runLocked(LockedConsumer<E> work)
       throws E, InterruptedException {
     requireNonNull(work, "work");
-    callLocked(
-        hold -> {
-          work.run(hold);
-          return true;
-        });
+    callLocked(hold -> {
+      work.run(hold);
+      return true;
+    });
   }
 
   /**

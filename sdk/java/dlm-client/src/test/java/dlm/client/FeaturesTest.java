@@ -201,10 +201,9 @@ class FeaturesTest extends ServerTestBase {
     assertThrows(LockLostException.class, request::acquire);
 
     rival.close();
-    until(
-        () ->
-            Thread.getAllStackTraces().keySet().stream()
-                .noneMatch(thread -> thread.getName().startsWith("dlm-")));
+    until(() ->
+        Thread.getAllStackTraces().keySet().stream()
+            .noneMatch(thread -> thread.getName().startsWith("dlm-")));
     connect();
   }
 }

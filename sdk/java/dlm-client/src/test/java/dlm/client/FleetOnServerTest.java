@@ -55,11 +55,10 @@ class FleetOnServerTest extends FleetRules {
     try (Server failing = new Server(own, "");
         Dlm dlm = failing.client().retryFor(Duration.ofSeconds(1)).build()) {
       Thread worker =
-          new Thread(
-              () ->
-                  assertThrows(
-                      InterruptedException.class,
-                      () -> dlm.divide(name, 1, Duration.ofSeconds(3), work)));
+          new Thread(() ->
+              assertThrows(
+                  InterruptedException.class,
+                  () -> dlm.divide(name, 1, Duration.ofSeconds(3), work)));
       worker.start();
       Partition first = started.take();
       failing.close();

@@ -22,10 +22,9 @@ class LockedWorkTest extends ServerTestBase {
     assertThrows(
         IOException.class,
         () ->
-            request.runLocked(
-                hold -> {
-                  throw new IOException();
-                }));
+            request.runLocked(hold -> {
+              throw new IOException();
+            }));
   }
 
   @Test
@@ -52,11 +51,10 @@ class LockedWorkTest extends ServerTestBase {
     CompletableFuture<Thread> started = new CompletableFuture<>();
     CompletableFuture<String> stage = new CompletableFuture<>();
     var call =
-        request.callLockedAsync(
-            hold -> {
-              started.complete(Thread.currentThread());
-              return stage;
-            });
+        request.callLockedAsync(hold -> {
+          started.complete(Thread.currentThread());
+          return stage;
+        });
     assertNotSame(Thread.currentThread(), started.get());
     assertTrue(call.cancel(true));
     assertTaken();

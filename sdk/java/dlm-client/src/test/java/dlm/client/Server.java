@@ -56,12 +56,11 @@ public final class Server implements AutoCloseable {
     if (!operator.isEmpty()) {
       dlm("members bootstrap --connect-timeout 1m" + operator);
     }
-    until(
-        () -> {
-          String text = Files.readString(log);
-          assertTrue(process.isAlive(), text);
-          return text.contains("msg=serving ");
-        });
+    until(() -> {
+      String text = Files.readString(log);
+      assertTrue(process.isAlive(), text);
+      return text.contains("msg=serving ");
+    });
   }
 
   public Dlm.Builder client() {

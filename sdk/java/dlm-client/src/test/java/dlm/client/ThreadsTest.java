@@ -33,7 +33,7 @@ import org.junit.jupiter.api.Test;
 class ThreadsTest extends ServerTestBase {
   record Task<T>(Thread thread, FutureTask<T> result) {}
 
-  ThreadFactory threads() throws Exception {
+  ThreadFactory threads() {
     return Thread::new;
   }
 
@@ -54,15 +54,14 @@ class ThreadsTest extends ServerTestBase {
     Hold blocker = rival.lock(name).acquire();
     FencedLock lock = request.asLock();
     Task<Boolean> task =
-        start(
-            () -> {
-              lock.lock();
-              assertTrue(lock.isHeldByCurrentThread());
-              lock.unlock();
-              assertTrue(lock.tryLock());
-              lock.unlock();
-              return Thread.interrupted();
-            });
+        start(() -> {
+          lock.lock();
+          assertTrue(lock.isHeldByCurrentThread());
+          lock.unlock();
+          assertTrue(lock.tryLock());
+          lock.unlock();
+          return Thread.interrupted();
+        });
     untilWaiters(1);
     task.thread.interrupt();
     blocker.close();
@@ -75,14 +74,13 @@ class ThreadsTest extends ServerTestBase {
     try (Hold anchor = dlm.lock("anchor").ttl(HOUR).acquire()) {
       for (int i = 0; i < 60; i++) {
         Task<Boolean> task =
-            start(
-                () -> {
-                  try (Hold hold = request.acquire()) {
-                    return hold.isHeld();
-                  } catch (InterruptedException e) {
-                    return !Thread.interrupted();
-                  }
-                });
+            start(() -> {
+              try (Hold hold = request.acquire()) {
+                return hold.isHeld();
+              } catch (InterruptedException e) {
+                return !Thread.interrupted();
+              }
+            });
         Thread.sleep(i % 6);
         task.thread.interrupt();
         assertTrue(task.result.get());
@@ -125,12 +123,11 @@ class ThreadsTest extends ServerTestBase {
   @Test
   void holdBelongsToNoThread() throws Exception {
     Task<Hold> task =
-        start(
-            () -> {
-              Hold hold = request.acquire();
-              assertEquals(Optional.empty(), request.tryAcquire());
-              return hold;
-            });
+        start(() -> {
+          Hold hold = request.acquire();
+          assertEquals(Optional.empty(), request.tryAcquire());
+          return hold;
+        });
     task.thread.join();
     assertTaken();
     task.result.get().close();
@@ -173,15 +170,14 @@ class ThreadsTest extends ServerTestBase {
     for (int i = 0; i < 64; i++) {
       Lock lock = (i % 2 == 0 ? request : rival.lock(name)).asLock();
       tasks.add(
-          start(
-              () -> {
-                lock.lock();
-                int before = counter[0];
-                Thread.sleep(1);
-                counter[0] = before + 1;
-                lock.unlock();
-                return true;
-              }));
+          start(() -> {
+            lock.lock();
+            int before = counter[0];
+            Thread.sleep(1);
+            counter[0] = before + 1;
+            lock.unlock();
+            return true;
+          }));
     }
     for (Task<Boolean> task : tasks) {
       task.result.get();
@@ -195,11 +191,10 @@ class ThreadsTest extends ServerTestBase {
     dlm.lock("Aa").ttl(HOUR).asLock().lock();
     assertEquals(0, dlm.lock("BB").asLock().getHoldCount()); // the same hash code
     var names = IntStream.range(0, 50).mapToObj(i -> useOnce(name + i)).toList();
-    until(
-        () -> {
-          System.gc();
-          return names.stream().allMatch(used -> used.get() == null);
-        });
+    until(() -> {
+      System.gc();
+      return names.stream().allMatch(used -> used.get() == null);
+    });
     dlm.lock("Aa").asLock().unlock();
   }
 

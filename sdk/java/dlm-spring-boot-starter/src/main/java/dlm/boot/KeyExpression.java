@@ -135,14 +135,13 @@ final class KeyExpression {
     context.setTypeLocator(types);
     context.setPropertyAccessors(List.of(properties));
     context.setMethodResolvers(
-        List.of(
-            (evaluation, target, name, argumentTypes) -> {
-              // The converter does not see a null among variable arguments, as of String.format.
-              if (argumentTypes.stream().anyMatch(Objects::isNull)) {
-                throw KeyText.nullPart();
-              }
-              return methods.resolve(evaluation, target, name, argumentTypes);
-            }));
+        List.of((evaluation, target, name, argumentTypes) -> {
+          // The converter does not see a null among variable arguments, as of String.format.
+          if (argumentTypes.stream().anyMatch(Objects::isNull)) {
+            throw KeyText.nullPart();
+          }
+          return methods.resolve(evaluation, target, name, argumentTypes);
+        }));
     positions.forEach((name, position) -> context.setVariable(name, arguments[position]));
     return context;
   }

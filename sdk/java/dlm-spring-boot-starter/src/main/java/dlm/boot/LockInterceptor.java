@@ -64,7 +64,7 @@ final class LockInterceptor implements MethodInterceptor {
   }
 
   void requireRegistry() {
-    var unused = registry.get();
+    var _ = registry.get();
   }
 
   @Override

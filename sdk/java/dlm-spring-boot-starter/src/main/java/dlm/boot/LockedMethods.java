@@ -54,9 +54,8 @@ final class LockedMethods {
   private Map<Method, LockedMethod> check(Class<?> type) {
     Map<Method, LockedMethod> found = new LinkedHashMap<>();
     declarationsOf(type)
-        .forEach(
-            (method, declaration) ->
-                found.put(method, LockedMethod.of(type, method, declaration, placeholders)));
+        .forEach((method, declaration) ->
+            found.put(method, LockedMethod.of(type, method, declaration, placeholders)));
     return found;
   }
 

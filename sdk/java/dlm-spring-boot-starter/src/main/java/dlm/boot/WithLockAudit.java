@@ -13,12 +13,11 @@ import org.springframework.context.ConfigurableApplicationContext;
 final class WithLockAudit implements ApplicationContextInitializer<ConfigurableApplicationContext> {
   @Override
   public void initialize(ConfigurableApplicationContext context) {
-    context.addBeanFactoryPostProcessor(
-        beans -> {
-          if (beans instanceof AbstractBeanFactory factory) {
-            factory.addBeanPostProcessor(new Check(factory));
-          }
-        });
+    context.addBeanFactoryPostProcessor(beans -> {
+      if (beans instanceof AbstractBeanFactory factory) {
+        factory.addBeanPostProcessor(new Check(factory));
+      }
+    });
   }
 
   private record Check(AbstractBeanFactory beans) implements BeanPostProcessor {

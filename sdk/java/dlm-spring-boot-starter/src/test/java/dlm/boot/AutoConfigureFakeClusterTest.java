@@ -101,11 +101,10 @@ class AutoConfigureFakeClusterTest {
     Contexts.application(Map.of())
         .withUserConfiguration(Annotated.class)
         .withBean(Dlm.class, () -> CompletableFuture.supplyAsync(this::closedClient).join())
-        .run(
-            context ->
-                assertThat(context)
-                    .getFailure()
-                    .hasStackTraceContaining("would lock in a real cluster"));
+        .run(context ->
+            assertThat(context)
+                .getFailure()
+                .hasStackTraceContaining("would lock in a real cluster"));
   }
 
   private Dlm closedClient() {

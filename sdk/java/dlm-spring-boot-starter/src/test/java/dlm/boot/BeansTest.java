@@ -31,15 +31,13 @@ class BeansTest {
   void excludesCopiesThatDeclareTheirBeans() {
     application
         .withBean(FakeCluster.class)
-        .run(
-            context -> {
-              Dlm other = context.getBean(FakeCluster.class).client();
-              assertThat(context.getBean(DlmLockProvider.class).lock(Contexts.job("a")))
-                  .isPresent();
-              assertThat(context.getBean(DlmLockRegistry.class).obtain("a").tryLock()).isTrue();
-              assertThat(new DlmLockProvider(other, "shop/jobs").lock(Contexts.job("a"))).isEmpty();
-              assertThat(new DlmLockRegistry(other, "shop/locks").obtain("a").tryLock()).isFalse();
-            });
+        .run(context -> {
+          Dlm other = context.getBean(FakeCluster.class).client();
+          assertThat(context.getBean(DlmLockProvider.class).lock(Contexts.job("a"))).isPresent();
+          assertThat(context.getBean(DlmLockRegistry.class).obtain("a").tryLock()).isTrue();
+          assertThat(new DlmLockProvider(other, "shop/jobs").lock(Contexts.job("a"))).isEmpty();
+          assertThat(new DlmLockRegistry(other, "shop/locks").obtain("a").tryLock()).isFalse();
+        });
   }
 
   @Test
@@ -53,13 +51,12 @@ class BeansTest {
             "org.springframework.boot.health");
     unconfigured
         .withClassLoader(loader)
-        .run(
-            context ->
-                assertThat(context)
-                    .hasSingleBean(Dlm.class)
-                    .doesNotHaveBean(LockProvider.class)
-                    .doesNotHaveBean(LockRegistry.class)
-                    .doesNotHaveBean("dlmHealthIndicator"));
+        .run(context ->
+            assertThat(context)
+                .hasSingleBean(Dlm.class)
+                .doesNotHaveBean(LockProvider.class)
+                .doesNotHaveBean(LockRegistry.class)
+                .doesNotHaveBean("dlmHealthIndicator"));
   }
 
   @ParameterizedTest
@@ -83,14 +80,13 @@ class BeansTest {
         .withBean(LockProvider.class, () -> job -> Optional.empty())
         .withBean(DefaultLockRegistry.class)
         .withBean("dlmHealthIndicator", String.class, () -> "own")
-        .run(
-            context -> {
-              assertThat(context)
-                  .hasSingleBean(Dlm.class)
-                  .hasSingleBean(LockProvider.class)
-                  .hasSingleBean(LockRegistry.class);
-              assertThat(context.getBean("dlmHealthIndicator")).isEqualTo("own");
-            });
+        .run(context -> {
+          assertThat(context)
+              .hasSingleBean(Dlm.class)
+              .hasSingleBean(LockProvider.class)
+              .hasSingleBean(LockRegistry.class);
+          assertThat(context.getBean("dlmHealthIndicator")).isEqualTo("own");
+        });
   }
 
   @Test
@@ -108,12 +104,11 @@ class BeansTest {
         .withBean("dlm", Dlm.class, BeansTest::unusedClient)
         .withBean(FakeCluster.class)
         .withPropertyValues("dlm.client.label=shop")
-        .run(
-            context -> {
-              context.getBean(DlmLockRegistry.class).obtain("a").lock();
-              assertThat(context.getBean(FakeCluster.class).holders("shop/locks/a"))
-                  .containsExactly("shop");
-            });
+        .run(context -> {
+          context.getBean(DlmLockRegistry.class).obtain("a").lock();
+          assertThat(context.getBean(FakeCluster.class).holders("shop/locks/a"))
+              .containsExactly("shop");
+        });
   }
 
   @Test

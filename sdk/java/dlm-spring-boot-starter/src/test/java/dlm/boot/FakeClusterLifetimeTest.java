@@ -41,11 +41,10 @@ class FakeClusterLifetimeTest {
       Contexts.application(Map.of())
           .withUserConfiguration(Annotated.class)
           .withBean(Dlm.class, client)
-          .run(
-              context -> {
-                context.getBean(Dlm.class).lock("a").acquire();
-                assertThat(context.getBean(FakeCluster.class).holders("a")).containsExactly("bean");
-              });
+          .run(context -> {
+            context.getBean(Dlm.class).lock("a").acquire();
+            assertThat(context.getBean(FakeCluster.class).holders("a")).containsExactly("bean");
+          });
     } finally {
       log.setFilter(null);
     }

@@ -48,19 +48,17 @@ class HealthTest {
   @Test
   void checksShareOneLookupAndWaitLessThanTwoSeconds() {
     Contexts.application(Map.of())
-        .run(
-            context -> {
-              HealthProbe probe =
-                  new HealthProbe(silentClient(), context.getBean(DlmProperties.class));
-              assertThat(probe.check().status()).isEqualTo("DOWN");
-              assertThat(probe.check().status()).isEqualTo("DOWN");
-              assertThat(lookups).hasSize(1);
-              assertThat(lookups.get(0).waitsMillis).hasSize(2).allMatch(millis -> millis < 2000);
+        .run(context -> {
+          HealthProbe probe = new HealthProbe(silentClient(), context.getBean(DlmProperties.class));
+          assertThat(probe.check().status()).isEqualTo("DOWN");
+          assertThat(probe.check().status()).isEqualTo("DOWN");
+          assertThat(lookups).hasSize(1);
+          assertThat(lookups.get(0).waitsMillis).hasSize(2).allMatch(millis -> millis < 2000);
 
-              lookups.get(0).completeExceptionally(new UnavailableException("no server answers"));
-              probe.check();
-              assertThat(lookups).hasSize(2);
-            });
+          lookups.get(0).completeExceptionally(new UnavailableException("no server answers"));
+          probe.check();
+          assertThat(lookups).hasSize(2);
+        });
   }
 
   @EnableAutoConfiguration
@@ -72,17 +70,16 @@ class HealthTest {
         .withBean(FakeCluster.class)
         .withUserConfiguration(WithActuator.class)
         .withPropertyValues("management.endpoint.health.probes.enabled=true")
-        .run(
-            context -> {
-              context.getBean(Dlm.class).close();
-              assertThat(componentAt(context, "dlm"))
-                  .hasFieldOrPropertyWithValue("status.code", "DOWN");
-              for (String name : List.of("liveness", "readiness")) {
-                Object group = invokeMethod(context.getBean("healthEndpointGroups"), "get", name);
-                Boolean isMember = invokeMethod(group, "isMember", "dlm");
-                assertThat(isMember).as(name).isFalse();
-              }
-            });
+        .run(context -> {
+          context.getBean(Dlm.class).close();
+          assertThat(componentAt(context, "dlm"))
+              .hasFieldOrPropertyWithValue("status.code", "DOWN");
+          for (String name : List.of("liveness", "readiness")) {
+            Object group = invokeMethod(context.getBean("healthEndpointGroups"), "get", name);
+            Boolean isMember = invokeMethod(group, "isMember", "dlm");
+            assertThat(isMember).as(name).isFalse();
+          }
+        });
   }
 
   private static Object componentAt(ApplicationContext context, String... path) {

@@ -52,9 +52,9 @@ class MigrationTest {
         .createStatement()
         .execute(
             """
-        CREATE TABLE shedlock (
-          name VARCHAR PRIMARY KEY, lock_until TIMESTAMP, locked_at TIMESTAMP, locked_by VARCHAR)
-        """);
+            CREATE TABLE shedlock (
+              name VARCHAR PRIMARY KEY, lock_until TIMESTAMP, locked_at TIMESTAMP, locked_by VARCHAR)
+            """);
   }
 
   @AfterEach
@@ -76,13 +76,11 @@ class MigrationTest {
   @Test
   void consecutiveVersionsExcludeEachOther() {
     firstDeploy()
-        .run(
-            first -> {
-              LockProvider both = first.getBean(LockProvider.class);
-              assertTakeTurns(new JdbcTemplateLockProvider(database), both);
-              secondDeploy()
-                  .run(second -> assertTakeTurns(both, second.getBean(LockProvider.class)));
-            });
+        .run(first -> {
+          LockProvider both = first.getBean(LockProvider.class);
+          assertTakeTurns(new JdbcTemplateLockProvider(database), both);
+          secondDeploy().run(second -> assertTakeTurns(both, second.getBean(LockProvider.class)));
+        });
   }
 
   private static void assertTakeTurns(LockProvider a, LockProvider b) {

@@ -75,11 +75,10 @@ class PropertiesTest {
   void guessesNoNamespace(String given, String missing) {
     Contexts.unconfigured(Map.of())
         .withPropertyValues("spring.application.name=shop", "dlm." + given + ".namespace=shop")
-        .run(
-            context ->
-                assertThat(context)
-                    .getFailure()
-                    .hasStackTraceContaining("dlm." + missing + ".namespace is not set"));
+        .run(context ->
+            assertThat(context)
+                .getFailure()
+                .hasStackTraceContaining("dlm." + missing + ".namespace is not set"));
   }
 
   @ParameterizedTest

@@ -18,15 +18,14 @@ final class Relay implements AutoCloseable {
   }
 
   Relay(int port) throws IOException {
-    start(
-        () -> {
-          while (!listener.isClosed()) {
-            Socket client = listener.accept();
-            Socket server = new Socket(HOST, port);
-            start(() -> copy(client, server, () -> requested.complete(true)));
-            start(() -> copy(server, client, () -> requested.join()));
-          }
-        });
+    start(() -> {
+      while (!listener.isClosed()) {
+        Socket client = listener.accept();
+        Socket server = new Socket(HOST, port);
+        start(() -> copy(client, server, () -> requested.complete(true)));
+        start(() -> copy(server, client, () -> requested.join()));
+      }
+    });
   }
 
   String address() {

@@ -75,13 +75,12 @@ class SecuredServerTest {
 
   private static LockState.Holder holderIn(ApplicationContextRunner application) {
     List<LockState.Holder> holders = new ArrayList<>();
-    application.run(
-        context -> {
-          Dlm dlm = context.getBean(Dlm.class);
-          try (Hold hold = dlm.lock("shop/a").acquire()) {
-            holders.addAll(dlm.lookup("shop/a").holders());
-          }
-        });
+    application.run(context -> {
+      Dlm dlm = context.getBean(Dlm.class);
+      try (Hold hold = dlm.lock("shop/a").acquire()) {
+        holders.addAll(dlm.lookup("shop/a").holders());
+      }
+    });
     return holders.get(0);
   }
 
@@ -121,23 +120,21 @@ class SecuredServerTest {
   @Test
   void healthFollowsAnOutage() {
     inJob()
-        .run(
-            context -> {
-              assertThat(answeredHealth(context)).startsWith("UP");
-              server.close();
-              String duringOutage = Contexts.health(context);
-              server.start();
-              assertThat(duringOutage).startsWith("DOWN");
-              Server.until(() -> Contexts.health(context).startsWith("UP"));
-            });
+        .run(context -> {
+          assertThat(answeredHealth(context)).startsWith("UP");
+          server.close();
+          String duringOutage = Contexts.health(context);
+          server.start();
+          assertThat(duringOutage).startsWith("DOWN");
+          Server.until(() -> Contexts.health(context).startsWith("UP"));
+        });
   }
 
   @Test
   void deniedLookupIsNotDown() {
     inJob("dlm.keys.namespace=other")
-        .run(
-            context ->
-                assertThat(answeredHealth(context)).startsWith("UNKNOWN").contains("other/health"));
+        .run(context ->
+            assertThat(answeredHealth(context)).startsWith("UNKNOWN").contains("other/health"));
   }
 
   @Test

@@ -93,14 +93,13 @@ class WithLockJtaTest {
         .withBean(FakeCluster.class)
         .withBean(Container.class, () -> container)
         .withUserConfiguration(Jta.class, Accounts.class)
-        .run(
-            context -> {
-              fake = context.getBean(FakeCluster.class);
-              accounts = context.getBean(Accounts.class);
-              registry = context.getBean(DlmLockRegistry.class);
-              joined = new TransactionTemplate(context.getBean(PlatformTransactionManager.class));
-              test.execute();
-            });
+        .run(context -> {
+          fake = context.getBean(FakeCluster.class);
+          accounts = context.getBean(Accounts.class);
+          registry = context.getBean(DlmLockRegistry.class);
+          joined = new TransactionTemplate(context.getBean(PlatformTransactionManager.class));
+          test.execute();
+        });
   }
 
   private void assertHeldUntil(int outcome) {
@@ -112,39 +111,35 @@ class WithLockJtaTest {
   @ParameterizedTest
   @ValueSource(ints = {Status.STATUS_COMMITTED, Status.STATUS_ROLLEDBACK})
   void theLockOutlastsACallerThatOnlyJoined(int outcome) {
-    run(
-        () -> {
-          joined.executeWithoutResult(
-              status -> {
-                accounts.withdraw();
-                registry.obtain("account/1").lock();
-                registry.obtain("account/1").unlock();
-              });
-          assertHeldUntil(outcome);
-        });
+    run(() -> {
+      joined.executeWithoutResult(status -> {
+        accounts.withdraw();
+        registry.obtain("account/1").lock();
+        registry.obtain("account/1").unlock();
+      });
+      assertHeldUntil(outcome);
+    });
   }
 
   @Test
   void theLockOutlastsAMethodThatOnlyJoined() {
-    run(
-        () -> {
-          accounts.withdraw();
-          assertHeldUntil(Status.STATUS_COMMITTED);
-        });
+    run(() -> {
+      accounts.withdraw();
+      assertHeldUntil(Status.STATUS_COMMITTED);
+    });
   }
 
   @Test
   void aLossBeforeTheCallerEndsStillRollsBack() {
-    run(
-        () -> {
-          Runnable work =
-              () -> {
-                accounts.withdraw();
-                fake.lose(LOCK);
-              };
-          assertThatThrownBy(() -> joined.executeWithoutResult(status -> work.run()))
-              .isInstanceOf(LockLostException.class);
-          assertThat(container.status).isEqualTo(Status.STATUS_MARKED_ROLLBACK);
-        });
+    run(() -> {
+      Runnable work =
+          () -> {
+            accounts.withdraw();
+            fake.lose(LOCK);
+          };
+      assertThatThrownBy(() -> joined.executeWithoutResult(status -> work.run()))
+          .isInstanceOf(LockLostException.class);
+      assertThat(container.status).isEqualTo(Status.STATUS_MARKED_ROLLBACK);
+    });
   }
 }

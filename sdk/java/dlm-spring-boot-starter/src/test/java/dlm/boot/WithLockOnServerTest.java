@@ -61,20 +61,18 @@ class WithLockOnServerTest {
       Bank.application()
           .withPropertyValues("dlm.client.servers=" + server.address)
           .withUserConfiguration(Transactions.class, Accounts.class)
-          .run(
-              context -> {
-                Accounts accounts = context.getBean(Accounts.class);
-                JdbcTemplate jdbc = context.getBean(JdbcTemplate.class);
-                // A slow commit lets a release that comes too early lose updates.
-                context.getBean(Bank.Manager.class).atCommit =
-                    () -> LockSupport.parkNanos(20_000_000);
-                runAll(() -> accounts.withdraw(1, () -> {}));
-                assertThat(Bank.balance(jdbc)).isEqualTo(100 - CALLS);
+          .run(context -> {
+            Accounts accounts = context.getBean(Accounts.class);
+            JdbcTemplate jdbc = context.getBean(JdbcTemplate.class);
+            // A slow commit lets a release that comes too early lose updates.
+            context.getBean(Bank.Manager.class).atCommit = () -> LockSupport.parkNanos(20_000_000);
+            runAll(() -> accounts.withdraw(1, () -> {}));
+            assertThat(Bank.balance(jdbc)).isEqualTo(100 - CALLS);
 
-                CountDownLatch allRead = new CountDownLatch(CALLS);
-                runAll(() -> accounts.withdrawWithoutLock(1, () -> meet(allRead)));
-                assertThat(Bank.balance(jdbc)).isEqualTo(100 - CALLS - 1);
-              });
+            CountDownLatch allRead = new CountDownLatch(CALLS);
+            runAll(() -> accounts.withdrawWithoutLock(1, () -> meet(allRead)));
+            assertThat(Bank.balance(jdbc)).isEqualTo(100 - CALLS - 1);
+          });
     }
   }
 
@@ -86,25 +84,24 @@ class WithLockOnServerTest {
       Bank.application()
           .withPropertyValues("dlm.client.servers=" + relay.address())
           .withUserConfiguration(Transactions.class, Accounts.class)
-          .run(
-              context -> {
-                Runnable work =
-                    () -> {
-                      context.getBean(Accounts.class).withdraw(1, () -> {});
-                      Lock lock = context.getBean(DlmLockRegistry.class).obtain("account/1");
-                      lock.lock();
-                      lock.unlock();
-                    };
-                context.getBean(Bank.Manager.class).atCommit =
-                    () -> {
-                      relay.withholdUntilTheNextRequest();
-                      assertDoesNotThrow(() -> server.dlm("revoke " + Bank.LOCK));
-                    };
-                TransactionTemplate transactions = context.getBean(TransactionTemplate.class);
-                assertThatThrownBy(() -> transactions.executeWithoutResult(status -> work.run()))
-                    .isInstanceOf(LockLostAfterCommitException.class);
-                assertThat(Bank.balance(context.getBean(JdbcTemplate.class))).isEqualTo(99);
-              });
+          .run(context -> {
+            Runnable work =
+                () -> {
+                  context.getBean(Accounts.class).withdraw(1, () -> {});
+                  Lock lock = context.getBean(DlmLockRegistry.class).obtain("account/1");
+                  lock.lock();
+                  lock.unlock();
+                };
+            context.getBean(Bank.Manager.class).atCommit =
+                () -> {
+                  relay.withholdUntilTheNextRequest();
+                  assertDoesNotThrow(() -> server.dlm("revoke " + Bank.LOCK));
+                };
+            TransactionTemplate transactions = context.getBean(TransactionTemplate.class);
+            assertThatThrownBy(() -> transactions.executeWithoutResult(status -> work.run()))
+                .isInstanceOf(LockLostAfterCommitException.class);
+            assertThat(Bank.balance(context.getBean(JdbcTemplate.class))).isEqualTo(99);
+          });
     }
   }
 
@@ -120,11 +117,10 @@ class WithLockOnServerTest {
   private static void runAll(Runnable call) throws Exception {
     CountDownLatch ready = new CountDownLatch(CALLS);
     Callable<Object> together =
-        Executors.callable(
-            () -> {
-              meet(ready);
-              call.run();
-            });
+        Executors.callable(() -> {
+          meet(ready);
+          call.run();
+        });
     ExecutorService threads = Executors.newFixedThreadPool(CALLS);
     try {
       for (Future<Object> each : threads.invokeAll(Collections.nCopies(CALLS, together))) {

@@ -41,12 +41,11 @@ class WithLockStartTest {
       Bank.application().withBean(FakeCluster.class);
 
   private static void assertFails(ApplicationContextRunner runner, String why) {
-    runner.run(
-        context -> {
-          assertThat(context).hasFailed();
-          assertThat(NestedExceptionUtils.getMostSpecificCause(context.getStartupFailure()))
-              .hasMessageContainingAll("@WithLock", why);
-        });
+    runner.run(context -> {
+      assertThat(context).hasFailed();
+      assertThat(NestedExceptionUtils.getMostSpecificCause(context.getStartupFailure()))
+          .hasMessageContainingAll("@WithLock", why);
+    });
   }
 
   private static void assertLocks(ApplicationContext context, Runnable call) throws Exception {
@@ -243,12 +242,11 @@ class WithLockStartTest {
     application
         .withPropertyValues("spring.aop.proxy-target-class=" + classes)
         .withBean(Inherits.class)
-        .run(
-            context -> {
-              Job job = context.getBean(Job.class);
-              assertThat(AopUtils.isCglibProxy(job)).isEqualTo(classes);
-              assertLocks(context, job::run);
-            });
+        .run(context -> {
+          Job job = context.getBean(Job.class);
+          assertThat(AopUtils.isCglibProxy(job)).isEqualTo(classes);
+          assertLocks(context, job::run);
+        });
   }
 
   static class Hides extends Inherits {

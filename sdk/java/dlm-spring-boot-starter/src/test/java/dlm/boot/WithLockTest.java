@@ -141,22 +141,21 @@ class WithLockTest {
         .withBean(FakeCluster.class)
         .withPropertyValues("shop.wait=1ms")
         .withUserConfiguration(configuration, Accounts.class)
-        .run(
-            context -> {
-              fake = context.getBean(FakeCluster.class);
-              accounts = context.getBean(Service.class);
-              jdbc = context.getBean(JdbcTemplate.class);
-              manager = context.getBean(Bank.Manager.class);
-              transactions = context.getBean(TransactionTemplate.class);
-              registry = context.getBean(DlmLockRegistry.class);
-              test.execute();
-              assertThat(isTaken()).isFalse();
-              assertThat(registry.obtain("account/1").getHoldCount()).isZero();
-              accounts.during(() -> {});
-              manager.atBegin = () -> {};
-              manager.atCommit = () -> {};
-              accounts.withdraw(1, 1);
-            });
+        .run(context -> {
+          fake = context.getBean(FakeCluster.class);
+          accounts = context.getBean(Service.class);
+          jdbc = context.getBean(JdbcTemplate.class);
+          manager = context.getBean(Bank.Manager.class);
+          transactions = context.getBean(TransactionTemplate.class);
+          registry = context.getBean(DlmLockRegistry.class);
+          test.execute();
+          assertThat(isTaken()).isFalse();
+          assertThat(registry.obtain("account/1").getHoldCount()).isZero();
+          accounts.during(() -> {});
+          manager.atBegin = () -> {};
+          manager.atCommit = () -> {};
+          accounts.withdraw(1, 1);
+        });
   }
 
   private boolean isTaken() {
@@ -209,58 +208,51 @@ class WithLockTest {
 
   @Test
   void aLossWhileTheTransactionBeginsKeepsTheMethodFromRunning() {
-    run(
-        () -> {
-          manager.atBegin = () -> fake.lose(LOCK);
-          accounts.during(() -> assertThat("the method").isNull());
-          assertThatThrownBy(() -> accounts.withdraw(1, 1))
-              .isInstanceOf(LockLostException.class)
-              .satisfies(
-                  e ->
-                      assertThat(e.getSuppressed())
-                          .noneMatch(LockLostAfterCommitException.class::isInstance));
-        });
+    run(() -> {
+      manager.atBegin = () -> fake.lose(LOCK);
+      accounts.during(() -> assertThat("the method").isNull());
+      assertThatThrownBy(() -> accounts.withdraw(1, 1))
+          .isInstanceOf(LockLostException.class)
+          .satisfies(e ->
+              assertThat(e.getSuppressed())
+                  .noneMatch(LockLostAfterCommitException.class::isInstance));
+    });
   }
 
   @Test
   void aLossDuringTheCommitSaysThatTheWorkWasCommitted() {
-    run(
-        () -> {
-          manager.atCommit = () -> fake.lose(LOCK);
-          assertCommittedWithoutLock(() -> accounts.withdraw(1, 1));
-        });
+    run(() -> {
+      manager.atCommit = () -> fake.lose(LOCK);
+      assertCommittedWithoutLock(() -> accounts.withdraw(1, 1));
+    });
   }
 
   @Test
   void soDoesALossWithoutATransaction() {
-    run(
-        () -> {
-          accounts.during(() -> fake.revoke(LOCK));
-          assertCommittedWithoutLock(() -> accounts.withdrawWithoutTransaction(1));
-        });
+    run(() -> {
+      accounts.during(() -> fake.revoke(LOCK));
+      assertCommittedWithoutLock(() -> accounts.withdrawWithoutTransaction(1));
+    });
   }
 
   @Test
   void aCallersTransactionKeepsTheLockUntilItHasCompleted() {
-    run(
-        () -> {
-          List<Boolean> taken = new ArrayList<>();
-          transactions.executeWithoutResult(
-              status -> {
-                accounts.withdraw(1, 1);
-                accounts.withdrawWithoutTransaction(1);
-                taken.add(isTaken());
-                afterCommit(() -> taken.add(isTaken()));
-              });
-          assertThat(taken).containsExactly(true, true);
-          assertThat(isTaken()).isFalse();
-          transactions.executeWithoutResult(
-              status -> {
-                accounts.withdraw(1, 1);
-                status.setRollbackOnly();
-              });
-          assertBalance(98);
-        });
+    run(() -> {
+      List<Boolean> taken = new ArrayList<>();
+      transactions.executeWithoutResult(status -> {
+        accounts.withdraw(1, 1);
+        accounts.withdrawWithoutTransaction(1);
+        taken.add(isTaken());
+        afterCommit(() -> taken.add(isTaken()));
+      });
+      assertThat(taken).containsExactly(true, true);
+      assertThat(isTaken()).isFalse();
+      transactions.executeWithoutResult(status -> {
+        accounts.withdraw(1, 1);
+        status.setRollbackOnly();
+      });
+      assertBalance(98);
+    });
   }
 
   private static void afterCommit(Runnable action) {
@@ -275,197 +267,179 @@ class WithLockTest {
 
   @Test
   void aLossRollsBackACallersTransactionEvenIfItIsCaught() {
-    run(
-        () -> {
-          Runnable lostLater =
-              () -> {
-                accounts.withdraw(1, 1);
-                fake.lose(LOCK);
-              };
-          Runnable caught =
-              () -> {
-                accounts.during(() -> fake.lose(LOCK));
-                assertThatThrownBy(() -> accounts.withdraw(1, 1))
-                    .isInstanceOf(LockLostException.class);
-              };
-          for (Runnable work : List.of(lostLater, caught)) {
-            assertThatThrownBy(() -> transactions.executeWithoutResult(status -> work.run()))
-                .isInstanceOf(LockLostException.class);
-          }
-          assertBalance(100);
-        });
+    run(() -> {
+      Runnable lostLater =
+          () -> {
+            accounts.withdraw(1, 1);
+            fake.lose(LOCK);
+          };
+      Runnable caught =
+          () -> {
+            accounts.during(() -> fake.lose(LOCK));
+            assertThatThrownBy(() -> accounts.withdraw(1, 1)).isInstanceOf(LockLostException.class);
+          };
+      for (Runnable work : List.of(lostLater, caught)) {
+        assertThatThrownBy(() -> transactions.executeWithoutResult(status -> work.run()))
+            .isInstanceOf(LockLostException.class);
+      }
+      assertBalance(100);
+    });
   }
 
   @Test
   void aCallersCommitReportsALateLossAfterItsOtherCallbacks() {
-    run(
-        () -> {
-          List<String> sent = new ArrayList<>();
-          manager.atCommit = () -> fake.revoke(LOCK);
-          assertCommittedWithoutLock(
-              () ->
-                  transactions.executeWithoutResult(
-                      status -> {
-                        accounts.withdraw(1, 1);
-                        afterCommit(() -> sent.add("mail"));
-                      }));
-          assertThat(sent).containsExactly("mail");
-        });
+    run(() -> {
+      List<String> sent = new ArrayList<>();
+      manager.atCommit = () -> fake.revoke(LOCK);
+      assertCommittedWithoutLock(() ->
+          transactions.executeWithoutResult(status -> {
+            accounts.withdraw(1, 1);
+            afterCommit(() -> sent.add("mail"));
+          }));
+      assertThat(sent).containsExactly("mail");
+    });
   }
 
   @Test
   void aNewTransactionInsideACallersReleasesAtItsOwnEnd() {
-    run(
-        () ->
-            transactions.executeWithoutResult(
-                status -> {
-                  manager.atCommit = () -> fake.lose(LOCK);
-                  assertCommittedWithoutLock(() -> accounts.withdrawApart(1));
-                  manager.atCommit = () -> {};
-                  accounts.withdrawApart(1);
-                  assertThat(isTaken()).isFalse();
-                }));
+    run(() ->
+        transactions.executeWithoutResult(status -> {
+          manager.atCommit = () -> fake.lose(LOCK);
+          assertCommittedWithoutLock(() -> accounts.withdrawApart(1));
+          manager.atCommit = () -> {};
+          accounts.withdrawApart(1);
+          assertThat(isTaken()).isFalse();
+        }));
   }
 
   @Test
   void itIsTheRegistrysLock() {
-    run(
-        () -> {
-          List<Long> tokens = new ArrayList<>();
-          Runnable record = () -> tokens.add(registry.obtain("account/1").hold().token());
-          accounts.during(() -> registry.obtain("account/1").hold().check());
-          accounts.withdraw(1, 1);
-          accounts.during(record);
-          registry.executeLocked(
-              "account/1",
-              () -> {
-                record.run();
-                accounts.charge(1L);
-                assertThat(isTaken()).isTrue();
-              });
-          assertThat(tokens).hasSize(2).containsOnly(tokens.get(0));
-        });
+    run(() -> {
+      List<Long> tokens = new ArrayList<>();
+      Runnable record = () -> tokens.add(registry.obtain("account/1").hold().token());
+      accounts.during(() -> registry.obtain("account/1").hold().check());
+      accounts.withdraw(1, 1);
+      accounts.during(record);
+      registry.executeLocked(
+          "account/1",
+          () -> {
+            record.run();
+            accounts.charge(1L);
+            assertThat(isTaken()).isTrue();
+          });
+      assertThat(tokens).hasSize(2).containsOnly(tokens.get(0));
+    });
   }
 
   @Test
   void aBusyLockThrowsAndNamesItsHolder() {
-    run(
-        () -> {
-          manager.atBegin = () -> assertThat("a transaction").isNull();
-          try (Hold rival = fake.client("rival").lock(LOCK).acquire()) {
-            assertThatThrownBy(() -> accounts.charge(1L))
-                .isInstanceOf(NotAcquiredException.class)
-                .hasMessageContainingAll(LOCK, "held by \"rival\"");
-            assertThatThrownBy(() -> accounts.transfer(2, 1))
-                .isInstanceOf(NotAcquiredException.class)
-                .hasMessageContainingAll("1 ms", LOCK, "held by \"rival\"");
-            assertThatThrownBy(() -> registry.executeLocked("account/1", Duration.ZERO, () -> {}))
-                .isInstanceOf(TimeoutException.class)
-                .hasMessageContaining("held by \"rival\"");
-          }
-        });
+    run(() -> {
+      manager.atBegin = () -> assertThat("a transaction").isNull();
+      try (Hold rival = fake.client("rival").lock(LOCK).acquire()) {
+        assertThatThrownBy(() -> accounts.charge(1L))
+            .isInstanceOf(NotAcquiredException.class)
+            .hasMessageContainingAll(LOCK, "held by \"rival\"");
+        assertThatThrownBy(() -> accounts.transfer(2, 1))
+            .isInstanceOf(NotAcquiredException.class)
+            .hasMessageContainingAll("1 ms", LOCK, "held by \"rival\"");
+        assertThatThrownBy(() -> registry.executeLocked("account/1", Duration.ZERO, () -> {}))
+            .isInstanceOf(TimeoutException.class)
+            .hasMessageContaining("held by \"rival\"");
+      }
+    });
   }
 
   @Test
   void severalKeysAreTakenTogetherAndEachOnlyOnce() {
-    run(
-        () -> {
-          List<Integer> holders = new ArrayList<>();
-          accounts.during(() -> holders.add(fake.holders("shop/locks/account%2F2").size()));
-          accounts.transfer(1, 2);
-          accounts.transfer(1, 1);
-          assertThat(holders).containsExactly(1, 0);
-          accounts.during(() -> fake.revoke("shop/locks/account%2F2"));
-          assertThatThrownBy(() -> accounts.transfer(1, 2)).isInstanceOf(LockLostException.class);
-          assertBalance(98);
-        });
+    run(() -> {
+      List<Integer> holders = new ArrayList<>();
+      accounts.during(() -> holders.add(fake.holders("shop/locks/account%2F2").size()));
+      accounts.transfer(1, 2);
+      accounts.transfer(1, 1);
+      assertThat(holders).containsExactly(1, 0);
+      accounts.during(() -> fake.revoke("shop/locks/account%2F2"));
+      assertThatThrownBy(() -> accounts.transfer(1, 2)).isInstanceOf(LockLostException.class);
+      assertBalance(98);
+    });
   }
 
   @Test
   void theMethodsOwnExceptionWinsOverALoss() {
-    run(
-        () -> {
-          accounts.during(() -> fake.lose(LOCK));
-          assertThatThrownBy(() -> accounts.importFile(1))
-              .isInstanceOf(IOException.class)
-              .satisfies(
-                  e -> assertThat(e.getSuppressed()).hasOnlyElementsOfType(LockLostException.class))
-              .satisfies(e -> assertThat(e.getSuppressed()).hasSize(1));
-          assertBalance(100);
-        });
+    run(() -> {
+      accounts.during(() -> fake.lose(LOCK));
+      assertThatThrownBy(() -> accounts.importFile(1))
+          .isInstanceOf(IOException.class)
+          .satisfies(
+              e -> assertThat(e.getSuppressed()).hasOnlyElementsOfType(LockLostException.class))
+          .satisfies(e -> assertThat(e.getSuppressed()).hasSize(1));
+      assertBalance(100);
+    });
   }
 
   @Test
   void aFailedCallbackDoesNotHideTheCommit() {
-    run(
-        () -> {
-          Runnable failing =
-              () -> {
-                throw new IllegalStateException("planted");
-              };
-          accounts.during(() -> afterCommit(failing));
-          manager.atCommit = () -> fake.lose(LOCK);
-          assertThatThrownBy(() -> accounts.withdraw(1, 1))
-              .hasMessage("planted")
-              .satisfies(
-                  e ->
-                      assertThat(e.getSuppressed())
-                          .singleElement()
-                          .isInstanceOf(LockLostAfterCommitException.class));
-          assertBalance(99);
-        });
+    run(() -> {
+      Runnable failing =
+          () -> {
+            throw new IllegalStateException("planted");
+          };
+      accounts.during(() -> afterCommit(failing));
+      manager.atCommit = () -> fake.lose(LOCK);
+      assertThatThrownBy(() -> accounts.withdraw(1, 1))
+          .hasMessage("planted")
+          .satisfies(e ->
+              assertThat(e.getSuppressed())
+                  .singleElement()
+                  .isInstanceOf(LockLostAfterCommitException.class));
+      assertBalance(99);
+    });
   }
 
   @Test
   void aCommitWithAnUnknownOutcomeIsCalledNeitherCommittedNorRolledBack() {
-    run(
-        () -> {
-          manager.atCommit =
-              () -> {
-                fake.lose(LOCK);
-                throw new TransactionSystemException("planted");
-              };
-          assertThatThrownBy(() -> accounts.withdraw(1, 1))
-              .hasMessage("planted")
-              .satisfies(
-                  e ->
-                      assertThat(e.getSuppressed())
-                          .singleElement()
-                          .isExactlyInstanceOf(DlmException.class));
-        });
+    run(() -> {
+      manager.atCommit =
+          () -> {
+            fake.lose(LOCK);
+            throw new TransactionSystemException("planted");
+          };
+      assertThatThrownBy(() -> accounts.withdraw(1, 1))
+          .hasMessage("planted")
+          .satisfies(e ->
+              assertThat(e.getSuppressed())
+                  .singleElement()
+                  .isExactlyInstanceOf(DlmException.class));
+    });
   }
 
   @Test
   void anInnerTransactionThatRolledBackIsNotCalledCommitted() {
-    run(
-        () -> {
-          Runnable inner =
-              () -> {
-                accounts.during(() -> fake.lose(LOCK));
-                accounts.withdraw(1, 1);
-              };
-          accounts.during(inner);
-          assertThatThrownBy(() -> accounts.withdrawWithoutTransaction(1))
-              .isInstanceOf(LockLostException.class)
-              .satisfies(
-                  e ->
-                      assertThat(e.getSuppressed())
-                          .noneMatch(LockLostAfterCommitException.class::isInstance));
-          assertBalance(100);
-        });
+    run(() -> {
+      Runnable inner =
+          () -> {
+            accounts.during(() -> fake.lose(LOCK));
+            accounts.withdraw(1, 1);
+          };
+      accounts.during(inner);
+      assertThatThrownBy(() -> accounts.withdrawWithoutTransaction(1))
+          .isInstanceOf(LockLostException.class)
+          .satisfies(e ->
+              assertThat(e.getSuppressed())
+                  .noneMatch(LockLostAfterCommitException.class::isInstance));
+      assertBalance(100);
+    });
   }
 
   @Test
   void anInterruptEndsTheWaitAndIsNotLost() {
-    run(
-        () -> {
-          Thread.currentThread().interrupt();
-          assertThatThrownBy(() -> accounts.withdraw(1, 1))
-              .isExactlyInstanceOf(DlmException.class)
-              .hasCauseInstanceOf(InterruptedException.class);
-          assertThat(Thread.interrupted()).isTrue();
-          assertBalance(100);
-        });
+    run(() -> {
+      Thread.currentThread().interrupt();
+      assertThatThrownBy(() -> accounts.withdraw(1, 1))
+          .isExactlyInstanceOf(DlmException.class)
+          .hasCauseInstanceOf(InterruptedException.class);
+      assertThat(Thread.interrupted()).isTrue();
+      assertBalance(100);
+    });
   }
 
   static class Waiter {
@@ -478,11 +452,10 @@ class WithLockTest {
     Bank.application()
         .withBean(FakeCluster.class)
         .withBean(Waiter.class)
-        .run(
-            context -> {
-              Thread.currentThread().interrupt();
-              assertThatThrownBy(context.getBean(Waiter.class)::await)
-                  .isInstanceOf(InterruptedException.class);
-            });
+        .run(context -> {
+          Thread.currentThread().interrupt();
+          assertThatThrownBy(context.getBean(Waiter.class)::await)
+              .isInstanceOf(InterruptedException.class);
+        });
   }
 }

@@ -25,7 +25,7 @@ final class PromptUnlock {
     }
     Hold hold = lock.hold();
     long remaining = hold.remaining().toNanos();
-    boolean unused = lock.isHeldByCurrentThread(); // lets the thread lock again after a loss
+    boolean _ = lock.isHeldByCurrentThread(); // lets the thread lock again after a loss
     Optional<Loss> loss = hold.loss();
     CompletableFuture<Void> release = hold.releaseAsync(); // spares the thread's other locks
     lock.unlock(); // does not wait, because the hold is already released

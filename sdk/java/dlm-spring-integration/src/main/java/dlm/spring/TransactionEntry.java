@@ -73,10 +73,9 @@ final class TransactionEntry {
 
   private static void throwIfLost(Hold hold) {
     hold.loss()
-        .ifPresent(
-            loss -> {
-              throw new LockLostException(loss);
-            });
+        .ifPresent(loss -> {
+          throw new LockLostException(loss);
+        });
   }
 
   /** Ends the entry, once. It throws if the hold was lost. */

@@ -121,16 +121,15 @@ class TransactionsTest {
   private void transaction(int propagation, Executable work) {
     TransactionTemplate template = new TransactionTemplate(manager);
     template.setPropagationBehavior(propagation);
-    template.executeWithoutResult(
-        status -> {
-          try {
-            work.execute();
-          } catch (RuntimeException | Error e) {
-            throw e;
-          } catch (Throwable e) {
-            throw new AssertionError(e);
-          }
-        });
+    template.executeWithoutResult(status -> {
+      try {
+        work.execute();
+      } catch (RuntimeException | Error e) {
+        throw e;
+      } catch (Throwable e) {
+        throw new AssertionError(e);
+      }
+    });
   }
 
   private void assertEnds(String... expected) {
@@ -162,43 +161,40 @@ class TransactionsTest {
     assertThrows(
         ArithmeticException.class,
         () ->
-            transaction(
-                () -> {
-                  lockAndUnlock();
-                  throw new ArithmeticException();
-                }));
+            transaction(() -> {
+              lockAndUnlock();
+              throw new ArithmeticException();
+            }));
     assertEnds("rollback, taken");
   }
 
   @Test
   void unlockedLockCountsNoEntryAndExcludesOtherThreads() {
-    transaction(
-        () -> {
-          lockAndUnlock();
-          assertEquals(0, lock.getHoldCount());
-          assertFalse(lock.isHeldByCurrentThread());
-          assertThrows(IllegalMonitorStateException.class, lock::unlock);
-          assertFalse(CompletableFuture.supplyAsync(lock::tryLock).get());
-          assertTrue(fake.client().lock(NAME).shared().tryAcquire().isEmpty());
-        });
+    transaction(() -> {
+      lockAndUnlock();
+      assertEquals(0, lock.getHoldCount());
+      assertFalse(lock.isHeldByCurrentThread());
+      assertThrows(IllegalMonitorStateException.class, lock::unlock);
+      assertFalse(CompletableFuture.supplyAsync(lock::tryLock).get());
+      assertTrue(fake.client().lock(NAME).shared().tryAcquire().isEmpty());
+    });
   }
 
   @Test
   void lockingAgainIsAReentry() {
-    transaction(
-        () -> {
-          lock.lock();
-          long token = lock.hold().token();
-          lock.unlock();
-          var rival = fake.client("rival").lock(NAME).acquireAsync();
-          assertEquals(List.of("rival"), fake.waiters(NAME));
+    transaction(() -> {
+      lock.lock();
+      long token = lock.hold().token();
+      lock.unlock();
+      var rival = fake.client("rival").lock(NAME).acquireAsync();
+      assertEquals(List.of("rival"), fake.waiters(NAME));
 
-          FencedLock again = new DlmLockRegistry(client, "app").obtain("key");
-          assertTrue(again.tryLock(0, TimeUnit.SECONDS));
-          assertEquals(token, again.hold().token());
-          again.unlock();
-          rival.cancel(false);
-        });
+      FencedLock again = new DlmLockRegistry(client, "app").obtain("key");
+      assertTrue(again.tryLock(0, TimeUnit.SECONDS));
+      assertEquals(token, again.hold().token());
+      again.unlock();
+      rival.cancel(false);
+    });
     assertEnds("commit, taken");
   }
 
@@ -210,22 +206,20 @@ class TransactionsTest {
 
   @Test
   void newTransactionReentersTheLockOfASuspendedOne() {
-    transaction(
-        () -> {
-          lockAndUnlock();
-          transaction(PROPAGATION_REQUIRES_NEW, this::lockAndUnlock);
-        });
+    transaction(() -> {
+      lockAndUnlock();
+      transaction(PROPAGATION_REQUIRES_NEW, this::lockAndUnlock);
+    });
     assertEnds("commit, taken", "commit, taken");
   }
 
   @Test
   void suspendedTransactionKeepsALockThatIsUnlockedMeanwhile() {
     for (int propagation : List.of(PROPAGATION_REQUIRES_NEW, PROPAGATION_NOT_SUPPORTED)) {
-      transaction(
-          () -> {
-            lock.lock();
-            transaction(propagation, lock::unlock);
-          });
+      transaction(() -> {
+        lock.lock();
+        transaction(propagation, lock::unlock);
+      });
     }
     assertEnds("commit, taken", "commit, taken", "commit, taken");
   }
@@ -247,11 +241,10 @@ class TransactionsTest {
     assertThrows(
         LockLostException.class,
         () ->
-            reading.executeWithoutResult(
-                status -> {
-                  lockAndUnlock();
-                  fake.revoke(NAME);
-                }));
+            reading.executeWithoutResult(status -> {
+              lockAndUnlock();
+              fake.revoke(NAME);
+            }));
     assertEnds("rollback, taken");
   }
 
@@ -275,11 +268,10 @@ class TransactionsTest {
       lock.lock();
       transaction(() -> TransactionSynchronizationManager.registerSynchronization(callback));
       assertFalse(isTaken());
-      transaction(
-          () -> {
-            TransactionSynchronizationManager.registerSynchronization(callback);
-            lock.lock();
-          });
+      transaction(() -> {
+        TransactionSynchronizationManager.registerSynchronization(callback);
+        lock.lock();
+      });
       assertFalse(isTaken());
     }
   }
@@ -291,44 +283,40 @@ class TransactionsTest {
 
   @Test
   void lossAfterTheUnlockRollsBack() {
-    assertRollsBack(
-        () -> {
-          lockAndUnlock();
-          fake.lose(NAME);
-        });
+    assertRollsBack(() -> {
+      lockAndUnlock();
+      fake.lose(NAME);
+    });
   }
 
   @Test
   void lossRollsBackEvenIfItsExceptionIsCaught() {
     lock.lock();
-    assertRollsBack(
-        () -> {
-          fake.revoke(NAME);
-          assertThrows(LockLostException.class, lock::unlock);
-        });
+    assertRollsBack(() -> {
+      fake.revoke(NAME);
+      assertThrows(LockLostException.class, lock::unlock);
+    });
   }
 
   @Test
   void lossRollsBackEvenIfTheUnlockIsSkipped() {
-    assertRollsBack(
-        () -> {
-          lock.lock();
-          fake.revoke(NAME);
-          assertFalse(lock.isHeldByCurrentThread());
-        });
+    assertRollsBack(() -> {
+      lock.lock();
+      fake.revoke(NAME);
+      assertFalse(lock.isHeldByCurrentThread());
+    });
     lockAndUnlock();
   }
 
   @Test
   void newHoldDoesNotSaveATransactionThatHasLostOne() {
-    assertRollsBack(
-        () -> {
-          lock.lock();
-          fake.revoke(NAME);
-          assertThrows(LockLostException.class, lock::unlock);
-          transaction(PROPAGATION_REQUIRES_NEW, this::lockAndUnlock);
-          lockAndUnlock();
-        });
+    assertRollsBack(() -> {
+      lock.lock();
+      fake.revoke(NAME);
+      assertThrows(LockLostException.class, lock::unlock);
+      transaction(PROPAGATION_REQUIRES_NEW, this::lockAndUnlock);
+      lockAndUnlock();
+    });
     assertEnds("commit, taken", "rollback, taken");
   }
 
@@ -342,16 +330,15 @@ class TransactionsTest {
   /** A JTA manager does that after a timeout. */
   @Test
   void anotherThreadCanCompleteTheTransaction() {
-    transaction(
-        () -> {
-          lockAndUnlock();
-          var callbacks = TransactionSynchronizationManager.getSynchronizations();
-          TransactionSynchronizationManager.clearSynchronization();
-          TransactionSynchronizationManager.initSynchronization();
-          int status = TransactionSynchronization.STATUS_ROLLED_BACK;
-          CompletableFuture.runAsync(() -> callbacks.forEach(each -> each.afterCompletion(status)))
-              .get();
-        });
+    transaction(() -> {
+      lockAndUnlock();
+      var callbacks = TransactionSynchronizationManager.getSynchronizations();
+      TransactionSynchronizationManager.clearSynchronization();
+      TransactionSynchronizationManager.initSynchronization();
+      int status = TransactionSynchronization.STATUS_ROLLED_BACK;
+      CompletableFuture.runAsync(() -> callbacks.forEach(each -> each.afterCompletion(status)))
+          .get();
+    });
     transaction(this::lockAndUnlock);
     assertEnds("commit, free", "commit, taken");
   }

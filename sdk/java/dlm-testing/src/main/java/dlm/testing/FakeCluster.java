@@ -226,11 +226,10 @@ public final class FakeCluster implements AutoCloseable {
   }
 
   private void run(Runnable action) {
-    call(
-        () -> {
-          action.run();
-          return true;
-        });
+    call(() -> {
+      action.run();
+      return true;
+    });
   }
 
   private <T> T call(Supplier<T> action) {

@@ -18,9 +18,7 @@ record NamedQueue(Lock lock, Pool pool) {
   /** Chooses as a server does, so that a lab's devices wear evenly. */
   List<SlotRange> spreadSlots(Claim claim, long token) {
     int[] free = availableTo(claim).stream().toArray();
-    long hash = token * GOLDEN_RATIO;
-    // Math.unsignedMultiplyHigh, which Java 17 lacks.
-    long start = Math.multiplyHigh(hash, free.length) + (hash < 0 ? free.length : 0);
+    long start = Math.unsignedMultiplyHigh(token * GOLDEN_RATIO, free.length);
     return LongStream.range(start, start + claim.weight())
         .mapToInt(index -> free[(int) (index % free.length)])
         .sorted()

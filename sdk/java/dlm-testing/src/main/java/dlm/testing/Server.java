@@ -79,11 +79,10 @@ final class Server implements MemoryDialer.Acceptor {
   }
 
   private void run(Runnable action) {
-    call(
-        () -> {
-          action.run();
-          return true;
-        });
+    call(() -> {
+      action.run();
+      return true;
+    });
   }
 
   private void planWakeUp() {

@@ -40,7 +40,7 @@ final class ClientHold implements Hold {
     this.grant = grant;
     minimum = grant.options.acquire().getMinHoldNanos();
     lateRelease = loop.cleanups.new Cleanup(() -> loop.post(releaseCall(lateKeep)));
-    long unused = RELEASES.get();
+    long _ = RELEASES.get();
   }
 
   @Override

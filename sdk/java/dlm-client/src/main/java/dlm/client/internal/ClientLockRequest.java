@@ -100,7 +100,7 @@ final class ClientLockRequest implements LockRequest {
       throw new InvalidArgumentException("the selector is empty; omit select for any slot");
     }
     String terms = options.selector().isEmpty() ? selector : options.selector() + "," + selector;
-    Selector unused = Selector.parse(terms);
+    Selector _ = Selector.parse(terms);
     return with(message().setSelector(terms));
   }
 
@@ -157,7 +157,7 @@ final class ClientLockRequest implements LockRequest {
 
   @Override
   public CompletableFuture<Optional<Hold>> tryAcquireAsync() {
-    return publish(0, unused -> {}, Function.identity());
+    return publish(0, _ -> {}, Function.identity());
   }
 
   @Override
@@ -197,7 +197,7 @@ final class ClientLockRequest implements LockRequest {
   }
 
   Optional<Hold> await(long wait) throws InterruptedException {
-    return await(wait, unused -> {});
+    return await(wait, _ -> {});
   }
 
   private Optional<Hold> await(long wait, Consumer<String> onBusy) throws InterruptedException {
@@ -208,7 +208,7 @@ final class ClientLockRequest implements LockRequest {
   }
 
   Optional<Hold> awaitUninterruptibly(long wait) {
-    return block(wait, unused -> {}, Futures::awaitUninterruptibly);
+    return block(wait, _ -> {}, Futures::awaitUninterruptibly);
   }
 
   private <E extends Exception> Optional<Hold> block(

@@ -144,24 +144,23 @@ final class EventLoop {
     if (Thread.currentThread().equals(thread)) {
       helpers.execute(task);
     } else {
-      post(unused -> helpers.execute(task));
+      post(_ -> helpers.execute(task));
     }
   }
 
   /** Logs without waiting for the logger. */
   void warn(String message) {
-    post(unused -> helpers.log(Level.WARNING, message, null));
+    post(_ -> helpers.log(Level.WARNING, message, null));
   }
 
   /** Withdraws a call, and returns false if it already has its outcome. */
   boolean abandon(CompletableFuture<?> call) {
     boolean cancelled = call.cancel(false);
     if (cancelled) {
-      post(
-          target -> {
-            calls.remove(call);
-            target.abandon(call);
-          });
+      post(target -> {
+        calls.remove(call);
+        target.abandon(call);
+      });
     }
     return cancelled;
   }
@@ -326,7 +325,7 @@ final class EventLoop {
       helpers.log(Level.WARNING, "cannot reload the credentials", e);
     }
     Credentials found = source.current();
-    post(unused -> onReloaded(found));
+    post(_ -> onReloaded(found));
   }
 
   private void onReloaded(Credentials found) {

@@ -202,11 +202,10 @@ final class FleetWorker implements FleetPlan.Actions {
         new PartitionThread(
             name, hold, work, loop::dispatch, () -> events.add(() -> onEnded(seat)));
     threads.put(seat, thread);
-    hold.onLost(
-        loss -> {
-          thread.stop(); // the stop margin must not be spent waiting for the caller's thread
-          events.add(() -> plan.seats.onLost(seat, now()));
-        });
+    hold.onLost(loss -> {
+      thread.stop(); // the stop margin must not be spent waiting for the caller's thread
+      events.add(() -> plan.seats.onLost(seat, now()));
+    });
     plan.seats.onGranted(seat, thread.number);
   }
 
@@ -251,12 +250,11 @@ final class FleetWorker implements FleetPlan.Actions {
   }
 
   private void post(BooleanSupplier isWanted, Runnable event) {
-    events.add(
-        () -> {
-          if (isWanted.getAsBoolean()) {
-            event.run();
-          }
-        });
+    events.add(() -> {
+      if (isWanted.getAsBoolean()) {
+        event.run();
+      }
+    });
   }
 
   /** Passes a call's outcome to this thread. A failure that repeating cannot cure ends the call. */

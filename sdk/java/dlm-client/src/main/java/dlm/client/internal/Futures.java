@@ -48,12 +48,11 @@ final class Futures {
    * out of memory, because the future would swallow that error.
    */
   static void whenDone(CompletableFuture<?> future, Runnable action) {
-    var unused =
-        future.handle(
-            (value, failure) -> {
-              Retry.run(action);
-              return true;
-            });
+    var _ =
+        future.handle((value, failure) -> {
+          Retry.run(action);
+          return true;
+        });
   }
 
   private static <T> T outcome(CompletableFuture<T> call) {

@@ -86,13 +86,13 @@ public final class LockedCall<T extends @Nullable Object> {
     if (claimStart()) {
       startWork(hold);
     } else if (!started) { // no work has run, so no minimum hold time applies
-      var unused = hold.releaseAsync(Duration.ZERO);
+      var _ = hold.releaseAsync(Duration.ZERO);
       return;
     }
     if (running == null) {
       release();
     } else {
-      var unused = running.handle(this::onWorkEnded);
+      var _ = running.handle(this::onWorkEnded);
     }
   }
 

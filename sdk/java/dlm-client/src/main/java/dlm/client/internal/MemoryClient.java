@@ -32,13 +32,12 @@ public final class MemoryClient {
    */
   public boolean flush() {
     return Futures.awaitUninterruptibly(
-        loop.<Boolean>call(
-            (engine, finished) -> {
-              if (!engine.isFinished()) {
-                engine.flush();
-              }
-              finished.complete(engine.isFinished());
-            }));
+        loop.<Boolean>call((engine, finished) -> {
+          if (!engine.isFinished()) {
+            engine.flush();
+          }
+          finished.complete(engine.isFinished());
+        }));
   }
 
   public void playOutage(boolean on) {

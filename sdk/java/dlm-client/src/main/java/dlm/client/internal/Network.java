@@ -89,21 +89,19 @@ final class Network implements Effects, Connection.Listener {
   }
 
   private void post(Consumer<Engine> input) {
-    loop.post(
-        engine -> {
-          if (!closed) {
-            input.accept(engine);
-          }
-        });
+    loop.post(engine -> {
+      if (!closed) {
+        input.accept(engine);
+      }
+    });
   }
 
   @Override
   public void resolve(String server) {
-    helpers.execute(
-        () -> {
-          List<InetAddress> addresses = lookUp(server);
-          post(target -> target.router.resolved(server, addresses));
-        });
+    helpers.execute(() -> {
+      List<InetAddress> addresses = lookUp(server);
+      post(target -> target.router.resolved(server, addresses));
+    });
   }
 
   private List<InetAddress> lookUp(String server) {
@@ -160,6 +158,6 @@ final class Network implements Effects, Connection.Listener {
 
   @Override
   public void resume(Connection connection) {
-    post(unused -> connection.onReady());
+    post(_ -> connection.onReady());
   }
 }

@@ -33,10 +33,10 @@ final class Ownerships {
   }
 
   void add(Ownership ownership) {
-    OfThread owned = threads.computeIfAbsent(Thread.currentThread(), unused -> new OfThread());
+    OfThread owned = threads.computeIfAbsent(Thread.currentThread(), _ -> new OfThread());
     owned.byKey.put(ownership.key, ownership);
     for (String name : ownership.key.sortedNames()) {
-      owned.byName.computeIfAbsent(name, unused -> new ArrayList<>(1)).add(ownership);
+      owned.byName.computeIfAbsent(name, _ -> new ArrayList<>(1)).add(ownership);
     }
   }
 

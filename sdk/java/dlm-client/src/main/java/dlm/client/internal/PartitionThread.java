@@ -118,17 +118,16 @@ final class PartitionThread {
   private static boolean isCancellation(Throwable failure) {
     return Stream.iterate(failure, Objects::nonNull, Throwable::getCause)
         .limit(MAX_CAUSES)
-        .anyMatch(
-            cause ->
-                cause instanceof InterruptedException
-                    || cause instanceof ClosedByInterruptException
-                    || cause instanceof CancellationException
-                    || cause.getClass() == InterruptedIOException.class); // a subclass is a timeout
+        .anyMatch(cause ->
+            cause instanceof InterruptedException
+                || cause instanceof ClosedByInterruptException
+                || cause instanceof CancellationException
+                || cause.getClass() == InterruptedIOException.class); // a subclass is a timeout
   }
 
   private void pause() {
     try {
-      boolean unused = stopping.await(FleetPlan.PAUSE, NANOSECONDS);
+      boolean _ = stopping.await(FleetPlan.PAUSE, NANOSECONDS);
     } catch (InterruptedException ignored) {
       // Only the application's own code can have caused it.
     }

@@ -85,8 +85,8 @@ final class Preload {
     byte[] encoded = ServerFrame.newBuilder().addAnswers(answer).build().toByteArray();
     Request.Builder request = Request.newBuilder().addAwaited(1);
     try {
-      var unusedAnswer = ServerFrame.parseFrom(ByteBuffer.wrap(encoded));
-      var unusedRequest = ClientFrame.newBuilder().addRequests(request).build().toByteArray();
+      var _ = ServerFrame.parseFrom(ByteBuffer.wrap(encoded));
+      var _ = ClientFrame.newBuilder().addRequests(request).build().toByteArray();
     } catch (InvalidProtocolBufferException e) {
       throw new IllegalStateException(e);
     }

@@ -140,7 +140,7 @@ final class ThreadLock implements FencedLock {
       if (ownership.hold.isReportedLost()) {
         owners.remove(ownership);
         // It can only fail with the known loss. Waiting for it would lengthen a limited wait.
-        var unused = ownership.hold.releaseAsync();
+        var _ = ownership.hold.releaseAsync();
       }
     }
   }
@@ -243,9 +243,7 @@ final class ThreadLock implements FencedLock {
 
   private CountedHold track(Hold hold) {
     try {
-      return isSemaphore()
-          ? new CountedHold(hold, true, unused -> {})
-          : holds.add(hold, isShared());
+      return isSemaphore() ? new CountedHold(hold, true, _ -> {}) : holds.add(hold, isShared());
     } catch (Error e) {
       hold.close();
       throw e;

@@ -117,11 +117,10 @@ class ConnectionTest {
   void precedence(Precedence test) throws Exception {
     // A JVM cannot change its directory, so the paths become absolute.
     Map<String, String> environment = new HashMap<>(test.env);
-    environment.replaceAll(
-        (name, value) ->
-            name.equals("DLM_INHERITED_CLUSTER")
-                ? value.replaceAll("=(?!%2F)", "=" + file("") + "/")
-                : file(value).toString());
+    environment.replaceAll((name, value) ->
+        name.equals("DLM_INHERITED_CLUSTER")
+            ? value.replaceAll("=(?!%2F)", "=" + file("") + "/")
+            : file(value).toString());
     Dlm.Builder builder = trusting().environment(environment);
     Map<String, Consumer<Path>> setters =
         Map.of("cert", builder::cert, "key", builder::key, "tokenFile", builder::tokenFile);
@@ -182,12 +181,11 @@ class ConnectionTest {
             server.client().servers("locks.test:1").token("dlm_secret"),
             "expected HOST:PORT",
             server.client().servers("locks.test"))
-        .forEach(
-            (cause, builder) -> {
-              String message =
-                  assertThrows(InvalidArgumentException.class, builder::build).getMessage();
-              assertTrue(message.contains(cause), message);
-            });
+        .forEach((cause, builder) -> {
+          String message =
+              assertThrows(InvalidArgumentException.class, builder::build).getMessage();
+          assertTrue(message.contains(cause), message);
+        });
   }
 
   @Test

@@ -43,13 +43,12 @@ class EventLoopTest {
   @Test
   void lastingBugFailsCallsWithItsCauseUntilItEnds() throws Exception {
     AtomicBoolean broken = new AtomicBoolean(true);
-    builder.dialer(
-        (dial, selector, helpers, listener) -> {
-          if (broken.get()) {
-            throw new NoClassDefFoundError("Missing");
-          }
-          return new SocketConnection(dial, selector, helpers, listener);
-        });
+    builder.dialer((dial, selector, helpers, listener) -> {
+      if (broken.get()) {
+        throw new NoClassDefFoundError("Missing");
+      }
+      return new SocketConnection(dial, selector, helpers, listener);
+    });
     try (Dlm dlm = builder.build()) {
       for (int i = 0; i < 3; i++) {
         Throwable failure = assertThrows(UnavailableException.class, () -> dlm.lookup("a"));
@@ -65,10 +64,9 @@ class EventLoopTest {
     EventLoop loop = builder.startLoop();
     try (Dlm dlm = new Client(loop)) {
       Hold hold = dlm.lock("b").ttl(Duration.ofHours(1)).acquire();
-      loop.post(
-          engine -> {
-            throw new IllegalStateException("a bug");
-          });
+      loop.post(engine -> {
+        throw new IllegalStateException("a bug");
+      });
       assertEquals(Loss.Cause.SESSION_ENDED, hold.whenLost().get().cause());
       assertFalse(hold.isHeld());
       assertTrue(dlm.check("b", hold.token()));
@@ -80,11 +78,10 @@ class EventLoopTest {
     EventLoop loop = builder.startLoop();
     try (Dlm dlm = new Client(loop)) {
       List<WeakReference<?>> ended = endCallsInEachWay(loop);
-      until(
-          () -> {
-            System.gc();
-            return ended.stream().allMatch(call -> call.get() == null);
-          });
+      until(() -> {
+        System.gc();
+        return ended.stream().allMatch(call -> call.get() == null);
+      });
     }
   }
 

@@ -84,11 +84,10 @@ public final class FaultyProgram implements Callable<Void> {
 
   private void startWork(Hold hold) {
     Work work = new Work(hold, new AtomicInteger(), hold.whenLost());
-    hold.onLost(
-        loss -> {
-          Faults.mayFail("the application's callback");
-          work.callbacks.incrementAndGet();
-        });
+    hold.onLost(loss -> {
+      Faults.mayFail("the application's callback");
+      work.callbacks.incrementAndGet();
+    });
     running.add(work);
   }
 

@@ -16,11 +16,11 @@ final class Acquire {
    */
   Hold run(LockRequest request, boolean blocking) throws InterruptedException, ExecutionException {
     if (blocking) {
-      var unused = cancelled.thenRun(Thread.currentThread()::interrupt);
+      var _ = cancelled.thenRun(Thread.currentThread()::interrupt);
       return request.acquire();
     }
     CompletableFuture<Hold> future = request.acquireAsync();
-    var unused = cancelled.thenRun(() -> future.cancel(false));
+    var _ = cancelled.thenRun(() -> future.cancel(false));
     return future.get();
   }
 

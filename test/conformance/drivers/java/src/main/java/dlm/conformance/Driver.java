@@ -279,9 +279,7 @@ public class Driver {
     LeaderObserver observer = requireNonNull(observers.get(command.number("observer")));
     observer
         .next()
-        .ifPresent(
-            leader ->
-                reply.putAll(
-                    Map.of("token", Long.toString(leader.token()), "value", leader.value())));
+        .ifPresent(leader ->
+            reply.putAll(Map.of("token", Long.toString(leader.token()), "value", leader.value())));
   }
 }

@@ -102,17 +102,16 @@ final class Endpoints {
 
   String describeFailures() {
     Set<String> lines = new LinkedHashSet<>();
-    byServer.forEach(
-        (server, endpoints) -> {
-          if (endpoints.isEmpty()) {
-            lines.add(server + ": the name does not resolve");
-          }
-          for (Endpoint endpoint : endpoints) {
-            Disconnect failure = failures.get(endpoint);
-            lines.add(
-                server + ": " + (failure == null ? "no answer from a leader" : failure.message()));
-          }
-        });
+    byServer.forEach((server, endpoints) -> {
+      if (endpoints.isEmpty()) {
+        lines.add(server + ": the name does not resolve");
+      }
+      for (Endpoint endpoint : endpoints) {
+        Disconnect failure = failures.get(endpoint);
+        lines.add(
+            server + ": " + (failure == null ? "no answer from a leader" : failure.message()));
+      }
+    });
     return String.join("; ", lines);
   }
 }

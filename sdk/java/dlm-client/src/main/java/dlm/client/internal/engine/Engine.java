@@ -56,10 +56,12 @@ public final class Engine {
   final Sessions sessions;
   final Reads reads;
 
-  // The calls that can be abandoned, by the identity of their results.
+  /** The calls that can be abandoned, by their results. */
+  @SuppressWarnings("UndefinedEquals") // identity is meant
   final Map<CompletableFuture<?>, Acquisition> acquisitions = new LinkedHashMap<>();
 
   /** Each watch has the action that ends it. */
+  @SuppressWarnings("UndefinedEquals") // identity is meant
   final Map<CompletableFuture<?>, Runnable> watches = new HashMap<>();
 
   /** The holds whose user may still wait for a loss or a release. */

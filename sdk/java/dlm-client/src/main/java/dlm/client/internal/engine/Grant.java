@@ -300,10 +300,9 @@ public final class Grant {
     }
     unansweredReleases = tokens.size();
     tokens.values().forEach(each -> session.releasing.put(each, this));
-    tokens.forEach(
-        (lock, each) ->
-            session.window.submit(
-                releaseOf(lock, decided), (sent, answer) -> onReleased(lock, answer)));
+    tokens.forEach((lock, each) ->
+        session.window.submit(
+            releaseOf(lock, decided), (sent, answer) -> onReleased(lock, answer)));
   }
 
   private Request.Builder releaseOf(String lock, Ending how) {

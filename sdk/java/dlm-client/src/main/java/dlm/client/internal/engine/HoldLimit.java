@@ -127,13 +127,12 @@ final class HoldLimit {
     assumedEnd = Math.min(endBefore, engine.now() + engine.localDuration(nanos));
     inDoubtSince = Math.min(doubtBefore, engine.now());
     recount();
-    grant.tokens.forEach(
-        (lock, token) -> {
-          Renew.Builder renew =
-              Renew.newBuilder().setLock(lock).setToken(token).setHoldLimitNanos(nanos);
-          unanswered.add(
-              grant.session.window.submit(Request.newBuilder().setRenew(renew), this::onAnswer));
-        });
+    grant.tokens.forEach((lock, token) -> {
+      Renew.Builder renew =
+          Renew.newBuilder().setLock(lock).setToken(token).setHoldLimitNanos(nanos);
+      unanswered.add(
+          grant.session.window.submit(Request.newBuilder().setRenew(renew), this::onAnswer));
+    });
   }
 
   private void onAnswer(Window.Operation sent, Answer answer) {

@@ -82,9 +82,8 @@ final class LeaderWatch {
         .flatMap(info -> info.getHoldersList().stream())
         .filter(holder -> !holder.getRevoked() && !holder.getKept())
         .findFirst()
-        .map(
-            holder ->
-                new Leader(holder.getToken(), holder.getValue().toStringUtf8(), holder.getLabel()));
+        .map(holder ->
+            new Leader(holder.getToken(), holder.getValue().toStringUtf8(), holder.getLabel()));
   }
 
   private void fail(DlmException failure) {

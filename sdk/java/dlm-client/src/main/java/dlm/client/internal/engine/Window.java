@@ -90,22 +90,21 @@ final class Window {
   }
 
   private Set<Operation> waitingWith(Priority priority) {
-    return waiting.computeIfAbsent(priority, unused -> new LinkedHashSet<>());
+    return waiting.computeIfAbsent(priority, _ -> new LinkedHashSet<>());
   }
 
   void admit() {
-    waiting.forEach(
-        (priority, operations) -> {
-          Iterator<Operation> each = operations.iterator();
-          while (each.hasNext() && hasRoom(limit(priority))) {
-            Operation operation = each.next();
-            each.remove();
-            operation.sequence = next++;
-            operation.leastWatermark = fence;
-            awaited.put(operation.sequence, operation);
-            engine.outbox.add(operation);
-          }
-        });
+    waiting.forEach((priority, operations) -> {
+      Iterator<Operation> each = operations.iterator();
+      while (each.hasNext() && hasRoom(limit(priority))) {
+        Operation operation = each.next();
+        each.remove();
+        operation.sequence = next++;
+        operation.leastWatermark = fence;
+        awaited.put(operation.sequence, operation);
+        engine.outbox.add(operation);
+      }
+    });
   }
 
   private boolean hasRoom(long limit) {

@@ -63,11 +63,10 @@ public final class MemoryDialer implements Connection.Dialer {
       this.dial = dial;
       this.listener = listener;
       server =
-          acceptor.accept(
-              frame -> {
-                incoming.add(frame);
-                listener.resume(this);
-              });
+          acceptor.accept(frame -> {
+            incoming.add(frame);
+            listener.resume(this);
+          });
     }
 
     @Override

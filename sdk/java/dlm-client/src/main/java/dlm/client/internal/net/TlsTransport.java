@@ -99,15 +99,14 @@ final class TlsTransport extends Transport {
       return false;
     }
     busy = true;
-    helpers.execute(
-        () -> {
-          try {
-            task.run();
-          } finally {
-            busy = false;
-            resume.run();
-          }
-        });
+    helpers.execute(() -> {
+      try {
+        task.run();
+      } finally {
+        busy = false;
+        resume.run();
+      }
+    });
     return true;
   }
 }

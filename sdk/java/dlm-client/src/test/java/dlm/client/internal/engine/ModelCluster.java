@@ -209,22 +209,20 @@ final class ModelCluster {
 
   private Answer.Builder state(Lease lease) {
     Answer.Builder answer = result(Reason.REASON_OK).setSessionDeadline(lease.deadline);
-    lease.revoked.forEach(
-        (token, lock) ->
-            answer.addLosses(
-                dlm.v1.Dlm.Loss.newBuilder()
-                    .setLock(lock)
-                    .setToken(token)
-                    .setReason(Reason.REASON_LOCK_REVOKED)));
-    holds.forEach(
-        (token, held) -> {
-          if (held.owner == lease && !lease.revoked.containsKey(token)) {
-            answer.addHolds(
-                dlm.v1.Dlm.Hold.newBuilder()
-                    .setToken(token)
-                    .setHoldDeadline(held.deadline == FOREVER ? 0 : held.deadline));
-          }
-        });
+    lease.revoked.forEach((token, lock) ->
+        answer.addLosses(
+            dlm.v1.Dlm.Loss.newBuilder()
+                .setLock(lock)
+                .setToken(token)
+                .setReason(Reason.REASON_LOCK_REVOKED)));
+    holds.forEach((token, held) -> {
+      if (held.owner == lease && !lease.revoked.containsKey(token)) {
+        answer.addHolds(
+            dlm.v1.Dlm.Hold.newBuilder()
+                .setToken(token)
+                .setHoldDeadline(held.deadline == FOREVER ? 0 : held.deadline));
+      }
+    });
     return answer;
   }
 

@@ -164,12 +164,11 @@ final class ModelFleet {
     }
 
     private void replyDuring(Claim term, Runnable input) {
-      reply(
-          () -> {
-            if (membership == term) {
-              input.run();
-            }
-          });
+      reply(() -> {
+        if (membership == term) {
+          input.run();
+        }
+      });
     }
 
     /** Leaves in order, or dies and keeps its holds for a TTL. */
@@ -229,19 +228,17 @@ final class ModelFleet {
       lookingUp = true;
       lookups.add(now);
       boolean fails = failingLookups-- > 0;
-      send(
-          () -> {
-            List<Long> tokens = members.holders.stream().map(claim -> claim.token).toList();
-            reply(
-                () -> {
-                  lookingUp = false;
-                  if (fails) {
-                    plan.onLookupFailed(now);
-                  } else {
-                    plan.onMembers(tokens, now);
-                  }
-                });
-          });
+      send(() -> {
+        List<Long> tokens = members.holders.stream().map(claim -> claim.token).toList();
+        reply(() -> {
+          lookingUp = false;
+          if (fails) {
+            plan.onLookupFailed(now);
+          } else {
+            plan.onMembers(tokens, now);
+          }
+        });
+      });
     }
 
     @Override
@@ -262,14 +259,13 @@ final class ModelFleet {
       if (watchFails) {
         replyDuring(term, plan::onWatchFailed);
       } else if (!watchHangs) {
-        send(
-            () -> {
-              if (after < members.version) {
-                answer.run();
-              } else {
-                members.watches.add(answer);
-              }
-            });
+        send(() -> {
+          if (after < members.version) {
+            answer.run();
+          } else {
+            members.watches.add(answer);
+          }
+        });
       }
     }
 

@@ -203,12 +203,11 @@ final class Simulation implements Effects {
 
   private void reply(Dial dial, ServerFrame.Builder builder) {
     ServerFrame frame = builder.build();
-    transmit(
-        () -> {
-          if (connections.contains(dial) && !withheld.test(frame)) {
-            engine.receive(dial, frame);
-          }
-        });
+    transmit(() -> {
+      if (connections.contains(dial) && !withheld.test(frame)) {
+        engine.receive(dial, frame);
+      }
+    });
   }
 
   @Override
@@ -220,13 +219,12 @@ final class Simulation implements Effects {
   public void dial(Dial dial) {
     dials++;
     connections.add(dial);
-    transmit(
-        () ->
-            refusal
-                .apply(dial)
-                .ifPresentOrElse(
-                    why -> end(dial, why),
-                    () -> reply(dial, ServerFrame.newBuilder().setHello(greeting.apply(dial)))));
+    transmit(() ->
+        refusal
+            .apply(dial)
+            .ifPresentOrElse(
+                why -> end(dial, why),
+                () -> reply(dial, ServerFrame.newBuilder().setHello(greeting.apply(dial)))));
   }
 
   @Override
