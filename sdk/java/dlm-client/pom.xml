@@ -26,7 +26,7 @@
     <dependency>
       <groupId>net.jqwik</groupId>
       <artifactId>jqwik</artifactId>
-      <!-- Later releases forbid use by coding agents, and print instructions for them in each run. -->
+      <!-- Later releases restrict who may use them, and print a notice about that in each run. -->
       <version>1.9.3</version>
       <scope>test</scope>
       <!-- Its older platform would replace that of JUnit. -->
