@@ -10,6 +10,7 @@ import ssl
 import sys
 import unittest
 import weakref
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from unittest import mock
@@ -17,7 +18,7 @@ from unittest import mock
 from harness import eventually
 
 import dlm
-from dlm import _blocking
+from dlm import _background, _blocking
 
 
 class WithFake(unittest.TestCase):
@@ -44,6 +45,64 @@ class Blocks(WithFake):
         for _ in range(100):
             with self.lock as held:
                 self.assertTrue(held._hold.in_statement)
+
+    def test_pushed_exit_belongs_to_no_other_lock(self) -> None:
+        locks = [self.lock, self.client.lock("b")]
+        with contextlib.ExitStack() as stack:
+            for lock in locks:
+                lock.__enter__()
+                stack.push(lock)
+        self.assertEqual([lock.locked() for lock in locks], [False, False])
+
+
+class Collected(WithFake):
+    """The garbage collector closes a generator in whichever thread it runs."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        gc.disable()
+        self.addCleanup(gc.enable)
+
+    def drop_in_cycle(self, generate: Callable[[], Iterator[None]]) -> None:
+        cycle: list[object] = [generator := generate()]
+        cycle.append(cycle)
+        next(generator)
+
+    def test_block_has_its_permit_to_the_end_and_releases_no_other(self) -> None:
+        held_in_cleanup = []
+
+        def generate() -> Iterator[None]:
+            with self.gpus as held:
+                try:
+                    yield
+                finally:
+                    held_in_cleanup.append(held.held())
+
+        self.drop_in_cycle(generate)
+        self.gpus.acquire()
+        gc.collect()
+        self.assertEqual(held_in_cleanup, [True])
+        self.assertEqual(self.slots_taken(), [1])
+
+    def test_background_thread_does_not_wait_for_itself(self) -> None:
+        refused = []
+
+        def generate() -> Iterator[None]:
+            with self.lock as held:
+                try:
+                    yield
+                finally:
+                    try:
+                        held.append("file", "last words")
+                    except dlm.Error as e:
+                        refused.append(e)
+
+        self.drop_in_cycle(generate)
+        with mock.patch.object(_blocking, "RELEASE_WAIT", 3600):
+            _background.current().post(gc.collect)
+            eventually(lambda: not self.lock.locked())
+            self.assertTrue(self.other.submit(self.client.lock("a").acquire).result(60))
+        self.assertEqual(len(refused), 1)
 
 
 class Explicit(WithFake):

@@ -24,8 +24,12 @@ _latest = _native.thread_local()
 
 
 class Block:
+    lock: object = None  # unknown after a lookup in the class itself
     hold: Hold | None = None
     statement: weakref.ref[Any] | None = None  # dies when a `with` statement is over, however it ends
+    # Ends the hold if that statement is left without a release. Only the block may keep it: the garbage
+    # collector then skips its callback in a generator that it has yet to close.
+    guard: weakref.ref[Any] | None = None
 
 
 class ExitMethod[R]:
@@ -36,6 +40,7 @@ class ExitMethod[R]:
         block = Block()
         method, _latest.block = self._function_for(block), weakref.ref(block)
         if lock is not None:
+            block.lock = lock
             # Not a real bound method: the interpreter may take that apart, and free it, before it calls it.
             method = functools.partial(method, lock)
             if _is_entering_statement(sys._getframe().f_back):
@@ -48,7 +53,10 @@ def _is_entering_statement(frame: FrameType | None) -> bool:
     return frame is not None and frame.f_code.co_code[frame.f_lasti] == _LOAD_SPECIAL
 
 
-def take_block() -> Block:
+def take_block(lock: object) -> Block:
     """Returns the block that is being entered. If the program calls `__enter__` itself, no exit knows it."""
     latest, _latest.block = getattr(_latest, "block", None), None
-    return (latest and latest()) or Block()
+    block: Block | None = latest and latest()
+    if block is None or (block.lock is not None and block.lock is not lock):  # as after `ExitStack.push`
+        return Block()
+    return block

@@ -200,11 +200,12 @@ class Lock(_Holder, BaseLock):
         _finish(self._end_meant(None), raises=True)
 
     def __enter__(self) -> Lock:
-        block = take_block()
+        block = take_block(self)
         hold = self._new_hold(self._wait, block)
         if block.statement:
             # An exception from a signal handler can strike before the first instruction of `__exit__`.
-            hold.guard = weakref.ref(block.statement(), lambda _: self._end(hold))
+            hold.guarded_block = weakref.ref(block)
+            block.guard = weakref.ref(block.statement(), lambda _: self._end(hold))
         return self._copy_for(self._acquire(hold))
 
     if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, cast
 
 from . import _background, _clock, _green, _native
-from ._errors import Error
+from ._errors import Error, Unavailable
 
 # On Windows, Ctrl-C cannot end a wait. A hub without a timer would report a deadlock.
 _LONGEST_SLEEP = 1.0 if sys.platform == "win32" else 3600.0
@@ -60,6 +60,12 @@ class Promise[T]:
             return self
         sleep: Callable[[float], object]
         background = _background.current()
+        if asyncio._get_running_loop() is background.loop:  # the garbage collector runs a finalizer there
+            if timeout == math.inf:
+                raise Unavailable(
+                    "a finalizer cannot wait for the result; the call may take effect", "unavailable"
+                )
+            return self
         if hub := _green.hub():
             event = hub.new_event()
             background.warnings.hub = background.warnings.hub or hub

@@ -196,7 +196,7 @@ class Lock(_Holder, BaseLock):
         await self._call_release()
 
     async def __aenter__(self) -> Lock:
-        return self._copy_for(await self._acquire(self._new_hold(self._wait, take_block())))
+        return self._copy_for(await self._acquire(self._new_hold(self._wait, take_block(self))))
 
     if TYPE_CHECKING:
 
