@@ -56,6 +56,10 @@ func jsonShapes(r *rand.Rand, s jsonSchema, named map[string]jsonSchema) (all []
 	if s.Items != nil {
 		element := map[bool]string{true: "{}", false: `"1"`}[s.Items.Ref != ""]
 		all = append(all, jsonShape{"[", element + ",", element + "]"})
+		if s.Items.Ref != "" {
+			unknown := "{" + strings.Repeat(`"a":0,`, 1023) + `"a":0}`
+			all = append(all, jsonShape{"[", unknown + ",", unknown + "]"})
+		}
 		for _, inner := range jsonShapes(r, *s.Items, named) {
 			all = append(all, jsonShape{"[" + inner.start, inner.element, inner.end + "]"})
 		}
@@ -103,14 +107,14 @@ func TestLargestBodiesAllocateLittle(t *testing.T) {
 			for _, s := range jsonShapes(r, schema, api.Components.Schemas) {
 				body := s.start + strings.Repeat(s.element, (6<<20-len(s.start+s.end))/len(s.element)) + s.end
 				sent++
-				checkAllocation(t, fmt.Sprintf("%s %v", path, s), len(body), func() {
+				checkAllocation(t, fmt.Sprintf("%s %.40v", path, s), len(body), func() {
 					response, err := u.c.Post(url, "application/json", strings.NewReader(body))
 					if err != nil {
 						t.Fatal(err)
 					}
 					_ = response.Body.Close()
 					if response.StatusCode >= http.StatusInternalServerError {
-						t.Errorf("%s %v: %s", path, s, response.Status)
+						t.Errorf("%s %.40v: %s", path, s, response.Status)
 					}
 				})
 			}

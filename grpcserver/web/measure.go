@@ -42,6 +42,8 @@ const (
 	maxElements = maxBody / 12
 	// maxDepth is more than any request needs.
 	maxDepth = 16
+	// maxFieldName is more than any valid name has. The decoder's error would copy a name a dozen times.
+	maxFieldName = 8 << 10
 )
 
 // openList is an array or an object whose end has not been reached.
@@ -50,8 +52,8 @@ type openList struct {
 	elements int
 }
 
-// measureLists returns the memory that the arrays in a JSON text will take, or an error if one is too
-// long. It does not validate the text.
+// measureLists returns the memory that the arrays in a JSON text will take, or an error if an array
+// or a field's name is too long. It does not validate the text.
 func measureLists(b []byte) (memory int, err error) {
 	open := make([]openList, 0, maxDepth)
 	var name []byte // the latest string
@@ -61,6 +63,11 @@ func measureLists(b []byte) (memory int, err error) {
 		case '"':
 			name = stringAt(b[i+1:])
 			i += len(name) + 1
+			continue
+		case ':':
+			if len(name) > maxFieldName {
+				return 0, invalid("a field's name has more than %d bytes", maxFieldName)
+			}
 			continue
 		case ']', '}':
 			open = open[:max(len(open)-1, 0)]
