@@ -84,6 +84,19 @@ class Collected(WithFake):
         self.assertEqual(held_in_cleanup, [True])
         self.assertEqual(self.slots_taken(), [1])
 
+    def test_block_that_never_reaches_its_exit_is_released(self) -> None:
+        def generate() -> Iterator[None]:
+            with self.lock:
+                try:
+                    yield
+                finally:
+                    yield  # as the cleanup of a dropped task awaits
+
+        self.drop_in_cycle(generate)
+        with mock.patch.object(sys, "unraisablehook"):
+            gc.collect()
+        self.assertFalse(self.lock.locked())
+
     def test_background_thread_does_not_wait_for_itself(self) -> None:
         refused = []
 

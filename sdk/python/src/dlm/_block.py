@@ -27,9 +27,6 @@ class Block:
     lock: object = None  # unknown after a lookup in the class itself
     hold: Hold | None = None
     statement: weakref.ref[Any] | None = None  # dies when a `with` statement is over, however it ends
-    # Ends the hold if that statement is left without a release. Only the block may keep it: the garbage
-    # collector then skips its callback in a generator that it has yet to close.
-    guard: weakref.ref[Any] | None = None
 
 
 class ExitMethod[R]:
@@ -44,8 +41,18 @@ class ExitMethod[R]:
             # Not a real bound method: the interpreter may take that apart, and free it, before it calls it.
             method = functools.partial(method, lock)
             if _is_entering_statement(sys._getframe().f_back):
-                block.statement = weakref.ref(method)
+                vars(method)["marker"] = marker = _new_marker()
+                block.statement = weakref.ref(marker)
         return method
+
+
+def _new_marker() -> object:
+    """Returns an object whose weak references last until its owner is freed.
+
+    Those of other objects die before the garbage collector closes a generator, while its block is still
+    open. The collector does not track code objects.
+    """
+    return _new_marker.__code__.replace()
 
 
 def _is_entering_statement(frame: FrameType | None) -> bool:

@@ -204,8 +204,8 @@ class Lock(_Holder, BaseLock):
         hold = self._new_hold(self._wait, block)
         if block.statement:
             # An exception from a signal handler can strike before the first instruction of `__exit__`.
-            hold.guarded_block = weakref.ref(block)
-            block.guard = weakref.ref(block.statement(), lambda _: self._end(hold))
+            users = self._users  # not self, whose attributes could keep the statement alive
+            hold.guard = weakref.ref(block.statement(), lambda _: users.end(hold))
         return self._copy_for(self._acquire(hold))
 
     if TYPE_CHECKING:

@@ -66,6 +66,11 @@ class Users(Signal):
         self.holds, self.latest, self.turns, self._unclear = {}, None, {}, []
         self.grants = set()
 
+    def end(self, hold: Hold) -> None:
+        hold.end()
+        self.holds.pop(hold, None)
+        self.latest, hold.guard = hold, None
+
     def granted(self) -> list[Hold]:
         """Returns the holds in the order of asking."""
         live = [hold for hold in self.grants.copy() if hold.token and not hold.ended and hold in self.holds]
