@@ -21,7 +21,9 @@ func (s *suite) addJava(t *testing.T) {
 		must(t, os.CopyFS(module+"/src", os.DirFS("drivers/java/src")))
 	}
 	command(t, s.sdk+"/java", "env", "MAVEN_OPTS="+strings.Join(quickJVM, " ")+" "+os.Getenv("MAVEN_OPTS"),
-		"mvn", "--batch-mode", "--quiet", "-Pconformance", "--projects", ":dlm-conformance", "--also-make", "-Dmaven.test.skip", "package")
+		"mvn", "--batch-mode", "--quiet", "-Pconformance", "--projects", ":dlm-conformance", "--also-make", "-Dmaven.test.skip",
+		"-Dmaven.compiler.release=25", // the driver needs it, also where a release's POM names an older Java
+		"package")
 	s.javaClassPath = filepath.Join(s.dir, "driver.jar")
 	command(t, ".", "cp", module+"/target/driver.jar", s.javaClassPath)
 	s.libraries = append(s.libraries, javaLibrary(t, s.javaClassPath))
