@@ -5,10 +5,12 @@ import contextlib
 import copy
 import gc
 import inspect
+import os
 import pickle
 import ssl
 import sys
 import unittest
+import warnings
 import weakref
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -45,6 +47,31 @@ class Blocks(WithFake):
         for _ in range(100):
             with self.lock as held:
                 self.assertTrue(held._hold.in_statement)
+
+    def test_task_that_gives_up_before_it_enters_ends_no_other_block(self) -> None:
+        lock, enter = self.fake.aio_client().lock("a"), dlm.aio.Lock.__aenter__
+
+        async def enter_later(lock: dlm.aio.Lock) -> dlm.aio.Lock:
+            await asyncio.sleep(delays.pop(0))
+            return await enter(lock)
+
+        async def wait() -> None:
+            async with lock:
+                pass
+
+        async def main() -> None:
+            other = asyncio.create_task(wait())
+            async with lock as held:
+                other.cancel()
+                await asyncio.wait([other])
+                del other
+                gc.collect()
+                self.assertTrue(held.held())
+            self.assertFalse(lock.locked())
+
+        delays = [0, 3600]
+        with mock.patch.object(dlm.aio.Lock, "__aenter__", enter_later):
+            asyncio.run(main())
 
     def test_pushed_exit_belongs_to_no_other_lock(self) -> None:
         locks = [self.lock, self.client.lock("b")]
@@ -96,6 +123,52 @@ class Collected(WithFake):
         with mock.patch.object(sys, "unraisablehook"):
             gc.collect()
         self.assertFalse(self.lock.locked())
+
+    def test_dropped_task_whose_cleanup_awaits_is_released(self) -> None:
+        lock, held_in_cleanup = self.fake.aio_client().lock("a"), []
+
+        async def work(entered: asyncio.Event) -> None:
+            async with lock as held:
+                try:
+                    entered.set()
+                    await asyncio.Event().wait()
+                finally:
+                    held_in_cleanup.append(held.held())
+                    await asyncio.sleep(0)
+
+        async def main() -> None:
+            entered = asyncio.Event()
+            asyncio.get_running_loop().set_exception_handler(lambda *_: None)
+            task = weakref.ref(asyncio.create_task(work(entered)))
+            await entered.wait()
+            with mock.patch.object(sys, "unraisablehook"):
+                gc.collect()
+            self.assertIsNone(task())
+            self.assertEqual(held_in_cleanup, [True])
+            self.assertFalse(lock.locked())
+
+        asyncio.run(main())
+
+    def test_forked_child_keeps_its_permit_when_an_inherited_block_ends(self) -> None:
+        def generate() -> Iterator[None]:
+            with self.gpus:
+                yield
+
+        self.drop_in_cycle(generate)
+        with warnings.catch_warnings(action="ignore"):  # about the background thread
+            child = os.fork()
+        if not child:
+            try:
+                first = self.gpus.take()
+                with mock.patch.object(sys, "unraisablehook"):
+                    gc.collect()
+                second = self.gpus.take()
+                assert first and second
+                first.release()
+                os._exit(0)
+            finally:
+                os._exit(1)
+        self.assertEqual(os.waitpid(child, 0)[1], 0)
 
     def test_background_thread_does_not_wait_for_itself(self) -> None:
         refused = []

@@ -26,7 +26,9 @@ _latest = _native.thread_local()
 class Block:
     lock: object = None  # unknown after a lookup in the class itself
     hold: Hold | None = None
+    task: int = 0  # the ID of the task that has looked up an asynchronous exit
     statement: weakref.ref[Any] | None = None  # dies when a `with` statement is over, however it ends
+    marker: object = None  # keeps `statement` alive for the coroutine that an asynchronous exit returns
 
 
 class ExitMethod[R]:

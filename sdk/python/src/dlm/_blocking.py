@@ -6,7 +6,6 @@ import inspect
 import io
 import math
 import threading
-import weakref
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, cast
 
@@ -196,17 +195,13 @@ class Lock(_Holder, BaseLock):
         2. If the caller's last acquire of this object failed, it raises RuntimeError.
         3. It ends any hold that another caller took with `acquire`. If there are several, and the program
            has read their `slots`, all stay taken until each has been released: any may still be in use.
+
+        The garbage collector closes a generator in any thread, so a generator needs `with` or `take`.
         """
         _finish(self._end_meant(None), raises=True)
 
     def __enter__(self) -> Lock:
-        block = take_block(self)
-        hold = self._new_hold(self._wait, block)
-        if block.statement:
-            # An exception from a signal handler can strike before the first instruction of `__exit__`.
-            users = self._users  # not self, whose attributes could keep the statement alive
-            hold.guard = weakref.ref(block.statement(), lambda _: users.end(hold))
-        return self._copy_for(self._acquire(hold))
+        return self._copy_for(self._acquire(self._new_hold(self._wait, take_block(self))))
 
     if TYPE_CHECKING:
 

@@ -64,6 +64,7 @@ def _exit_for(block: Block) -> Callable[..., Coroutine[Any, Any, None]]:
     async def __aexit__(self: Lock, kind: type[BaseException] | None, *_: object) -> None:
         await _finish(self, lambda: self._end_meant(block), raises=kind is None)
 
+    block.task = id(_current_task())
     return __aexit__
 
 
@@ -196,7 +197,11 @@ class Lock(_Holder, BaseLock):
         await self._call_release()
 
     async def __aenter__(self) -> Lock:
-        return self._copy_for(await self._acquire(self._new_hold(self._wait, take_block(self))))
+        block = take_block(self)
+        if block.task != id(_current_task()):  # a subclass has awaited, and another task's block has begun
+            block = Block()
+        block.marker = block.statement and block.statement()
+        return self._copy_for(await self._acquire(self._new_hold(self._wait, block)))
 
     if TYPE_CHECKING:
 
