@@ -287,7 +287,7 @@ func removeAll(ctx context.Context, c *client.Client, ids []uint64) error {
 }
 
 func (w *world) wipe(s step) {
-	if s.variant == vanished {
+	if s.variant == vanished || s.variant == bootstrapSpare {
 		w.calm() // so that every member has a connection to lose
 	} else {
 		w.settle()
@@ -324,6 +324,11 @@ func (w *world) wipe(s step) {
 	case vanished: // a script bootstraps at every start, before any member can have dialed
 		m.dir.defect, m.dir.stray = foreign, &stray{exception: silentPeers}
 		_ = w.tryBootstrap(m, 0)
+	case bootstrapSpare:
+		spare := w.enlist(w.newMachine(w.emptyDir()))
+		w.start(spare, flags{join: joinOne})
+		w.pause(2 * tick)
+		_ = w.tryBootstrap(spare, 0)
 	case shortDNSCounted:
 		w.dns.publish(w.zone([]*machine{m}))
 		w.bootstrapAlone(m, len(w.fleet))

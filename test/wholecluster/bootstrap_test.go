@@ -1,6 +1,9 @@
 package wholecluster
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // Two members swap addresses. Stale DNS then leads the only name in a wiped member's --join to itself.
 func TestBootstrapWhileJoinLeadsToItself(t *testing.T) {
@@ -28,4 +31,18 @@ func TestSecondClusterAtAMembersAddress(t *testing.T) {
 		},
 	}
 	runPlans(t, func(int) plan { return p }, "go test ./test/wholecluster -run "+t.Name(), 1, 1)
+}
+
+// The spare finds the first member empty, because the other members have not dialed that one yet.
+func TestBootstrapThroughASpare(t *testing.T) {
+	planOf := func(seed int) plan {
+		return plan{
+			seed: uint64(seed), rtt: []time.Duration{2 * ms, 30 * ms, 150 * ms}[seed%3], uptime: 600 * sec,
+			steps: []step{
+				{action: actGrow, count: 3, flags: flags{join: joinAll}},
+				{action: actWipe, variant: bootstrapSpare, stop: powerOff, down: 19*sec + time.Duration(seed%10)*300*ms},
+			},
+		}
+	}
+	runPlans(t, planOf, "go test ./test/wholecluster -run "+t.Name(), 4, 30)
 }

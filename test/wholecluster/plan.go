@@ -107,6 +107,7 @@ const (
 	// shortDNSCounted needs no exception, because the server knows that members are missing.
 	shortDNSCounted   variant = "and bootstrap again with an expected count while DNS omits the others"
 	bootstrapUnjoined variant = "and bootstrap it without --join while it is cut off"
+	bootstrapSpare    variant = "of a host that vanishes for a while, and bootstrap a spare that joins it"
 
 	memberAway  variant = "while another member is away" // actRollBack
 	sameStart   variant = "to a copy made since its last start"
