@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -118,4 +120,31 @@ func TestUnlockWithAnEndedContext(t *testing.T) {
 		t.Error("held after Unlock")
 	}
 	c.loop.mu.Unlock()
+}
+
+// An Unlock ends the lock's context, so it can start a second Unlock. That must not overtake the first.
+func TestUnlockSucceedsBesideTheOneThatItCauses(t *testing.T) {
+	f := newFakeCluster(t)
+	c := f.client()
+	defer c.Close()
+	s := open(t, c)
+	for range 2000 {
+		lk := lock(t, s, "x")
+		var others sync.WaitGroup
+		for range 2 {
+			others.Go(func() {
+				for lk.Held() {
+					runtime.Gosched()
+				}
+				if err := lk.Unlock(t.Context()); !errors.Is(err, ErrReleased) {
+					t.Errorf("a later Unlock returns %v", err)
+				}
+			})
+		}
+		err := lk.Unlock(t.Context())
+		others.Wait()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 }
