@@ -122,7 +122,7 @@ func TestUnlockWithAnEndedContext(t *testing.T) {
 	c.loop.mu.Unlock()
 }
 
-// An Unlock ends the lock's context, so it can start a second Unlock. That must not overtake the first.
+// An Unlock ends the lock's context, so it can start a second release. That must not overtake the first.
 func TestUnlockSucceedsBesideTheOneThatItCauses(t *testing.T) {
 	f := newFakeCluster(t)
 	c := f.client()
@@ -131,13 +131,17 @@ func TestUnlockSucceedsBesideTheOneThatItCauses(t *testing.T) {
 	for range 2000 {
 		lk := lock(t, s, "x")
 		var others sync.WaitGroup
-		for range 2 {
+		handOver := func(ctx context.Context) error {
+			_, err := lk.HandOver(ctx, s.ID())
+			return err
+		}
+		for _, release := range []func(context.Context) error{lk.Unlock, handOver} {
 			others.Go(func() {
 				for lk.Held() {
 					runtime.Gosched()
 				}
-				if err := lk.Unlock(t.Context()); !errors.Is(err, ErrReleased) {
-					t.Errorf("a later Unlock returns %v", err)
+				if err := release(t.Context()); !errors.Is(err, ErrReleased) {
+					t.Errorf("a later release returns %v", err)
 				}
 			})
 		}
