@@ -62,27 +62,3 @@ func TestHoldReleasedInTwoPlaces(t *testing.T) {
 		t.Errorf("got %v, want a try, which is sent only if the session no longer has the lock", r)
 	}
 }
-
-// A hold is revoked while its grant is on the way, so the server refuses the next reader because of it.
-// The engine releases that token, and the server then reports no loss.
-func TestRefusalOvertakesTheGrantThatItNames(t *testing.T) {
-	for _, also := range [][]string{nil, {"b"}} {
-		s := newScript(t, Config{})
-		session := s.open()
-		first, granted := s.sharedAcquire(session, nil)
-		s.e.Lock(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Also: also, Mode: dlmv1.Mode_MODE_SHARED})
-		s.logged(session, s.requests()[0], &dlmv1.Answer{
-			Reason: dlmv1.Reason_REASON_ALREADY_HELD, Token: 5, Holds: []*dlmv1.Hold{{Lock: "a", Token: 5}},
-		})
-		release := s.requests()
-		if len(release) != 1 || release[0].GetRelease().GetToken() != 5 {
-			t.Fatalf("also %v: got %v, want the release of token 5", also, release)
-		}
-		s.logged(session, release[0], &dlmv1.Answer{Reason: dlmv1.Reason_REASON_LOCK_REVOKED})
-		s.logged(session, granted[0], &dlmv1.Answer{Token: 5})
-		done := s.flush().Done
-		if len(done) != 1 || done[0].Call != first || done[0].Err == nil || s.e.Held(s.now, session, "a", 5) {
-			t.Errorf("also %v: a released token has become a hold: %+v", also, done)
-		}
-	}
-}

@@ -1,0 +1,98 @@
+package engine
+
+import (
+	"testing"
+
+	dlmv1 "dlm/api/dlm/v1"
+)
+
+func (s *script) revoked(session, token uint64) {
+	s.notice(&dlmv1.Notice{
+		Kind: dlmv1.Notice_KIND_LOCK_LOST, Session: session, Lock: "a", Token: token, Reason: dlmv1.Reason_REASON_LOCK_REVOKED,
+	})
+}
+
+// A hold is revoked while its grant is on the way, so the server refuses the next reader because of it.
+// The engine releases that token, and the server then reports no loss.
+func TestRefusalOvertakesTheGrantThatItNames(t *testing.T) {
+	for _, also := range [][]string{nil, {"b"}} {
+		s := newScript(t, Config{})
+		session := s.open()
+		first, granted := s.sharedAcquire(session, nil)
+		s.e.Lock(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Also: also, Mode: dlmv1.Mode_MODE_SHARED})
+		s.logged(session, s.requests()[0], &dlmv1.Answer{
+			Reason: dlmv1.Reason_REASON_ALREADY_HELD, Token: 5, Holds: []*dlmv1.Hold{{Lock: "a", Token: 5}},
+		})
+		release := s.requests()
+		if len(release) != 1 || release[0].GetRelease().GetToken() != 5 {
+			t.Fatalf("also %v: got %v, want the release of token 5", also, release)
+		}
+		s.logged(session, release[0], &dlmv1.Answer{Reason: dlmv1.Reason_REASON_LOCK_REVOKED})
+		s.logged(session, granted[0], &dlmv1.Answer{Token: 5})
+		done := s.flush().Done
+		if len(done) != 1 || done[0].Call != first || done[0].Err == nil || s.e.Held(s.now, session, "a", 5) {
+			t.Errorf("also %v: a released token has become a hold: %+v", also, done)
+		}
+	}
+}
+
+func TestEarlyLossOutlastsManyOthers(t *testing.T) {
+	for _, c := range []struct {
+		lost, others, granted uint64
+		held                  bool
+	}{
+		{lost: 500, others: 100, granted: 500},
+		{lost: 500, others: 900, granted: 500},
+		{lost: 500, others: 100, granted: 501, held: true},
+	} {
+		s := newScript(t, Config{})
+		session := s.open()
+		_, r := s.sharedAcquire(session, nil)
+		s.revoked(session, c.lost)
+		for i := range uint64(3 * maxEarlyLosses) {
+			s.revoked(session, c.others+i)
+		}
+		s.logged(session, r[0], &dlmv1.Answer{Token: c.granted})
+		s.flush()
+		if held := s.e.Held(s.now, session, "a", c.granted); held != c.held {
+			t.Errorf("%+v: held is %v", c, held)
+		}
+	}
+}
+
+// Two holds are being upgraded, and the loss of the second one's new token is taken for the first one's.
+func TestLossOfAChangeIsTakenForAnother(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.open()
+	for _, token := range []uint64{5, 6} {
+		_, r := s.sharedAcquire(session, nil)
+		s.logged(session, r[0], &dlmv1.Answer{Token: token})
+	}
+	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: 5})
+	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: 6})
+	upgrades := s.requests()
+	s.revoked(session, 7)
+	s.e.Unlock(s.now, 0, session, "a", 7)
+	s.logged(session, s.requests()[0], &dlmv1.Answer{Reason: dlmv1.Reason_REASON_LOCK_REVOKED})
+	s.logged(session, upgrades[1], &dlmv1.Answer{Token: 7, Holds: []*dlmv1.Hold{{Lock: "a", Token: 7}}})
+	s.flush()
+	if s.e.Held(s.now, session, "a", 6) || s.e.Held(s.now, session, "a", 7) {
+		t.Error("a revoked hold goes on")
+	}
+}
+
+// The caller has learned the new token elsewhere.
+func TestReleaseBeforeTheGrantOfAChange(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.open()
+	s.lock(session, "a", 5)
+	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Mode: dlmv1.Mode_MODE_SHARED, Replaces: 5})
+	change := s.requests()[0]
+	s.e.Unlock(s.now, 0, session, "a", 7)
+	s.logged(session, s.requests()[0], &dlmv1.Answer{})
+	s.logged(session, change, &dlmv1.Answer{Token: 7, Holds: []*dlmv1.Hold{{Lock: "a", Token: 7, Mode: dlmv1.Mode_MODE_SHARED}}})
+	s.flush()
+	if s.e.Held(s.now, session, "a", 5) || s.e.Held(s.now, session, "a", 7) {
+		t.Error("a released hold goes on")
+	}
+}
