@@ -63,14 +63,7 @@ func TestEarlyLossOutlastsManyOthers(t *testing.T) {
 // Two holds are being upgraded, and the loss of the second one's new token is taken for the first one's.
 func TestLossOfAChangeIsTakenForAnother(t *testing.T) {
 	s := newScript(t, Config{})
-	session := s.open()
-	for _, token := range []uint64{5, 6} {
-		_, r := s.sharedAcquire(session, nil)
-		s.logged(session, r[0], &dlmv1.Answer{Token: token})
-	}
-	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: 5})
-	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: 6})
-	upgrades := s.requests()
+	session, upgrades := s.upgradeTwo()
 	s.revoked(session, 7)
 	s.e.Unlock(s.now, 0, session, "a", 7)
 	s.logged(session, s.requests()[0], &dlmv1.Answer{Reason: dlmv1.Reason_REASON_LOCK_REVOKED})
@@ -95,4 +88,36 @@ func TestReleaseBeforeTheGrantOfAChange(t *testing.T) {
 	if s.e.Held(s.now, session, "a", 5) || s.e.Held(s.now, session, "a", 7) {
 		t.Error("a released hold goes on")
 	}
+}
+
+// The same, but the grant arrives while the first hold has yet to confirm the loss of that token.
+func TestTwoLostHoldsClaimOneToken(t *testing.T) {
+	s := newScript(t, Config{})
+	session, upgrades := s.upgradeTwo()
+	s.revoked(session, 7)
+	s.logged(session, upgrades[1], &dlmv1.Answer{Token: 7, Holds: []*dlmv1.Hold{{Lock: "a", Token: 7}}})
+	s.flush()
+	s.e.Unlock(s.now, 0, session, "a", 6)
+	s.e.Unlock(s.now, 0, session, "a", 7)
+	s.logged(session, upgrades[0], &dlmv1.Answer{Reason: dlmv1.Reason_REASON_STALE_TOKEN})
+	for r := s.requests(); len(r) > 0; r = s.requests() {
+		for _, release := range r {
+			s.logged(session, release, &dlmv1.Answer{Reason: dlmv1.Reason_REASON_LOCK_REVOKED})
+		}
+	}
+	if l := s.e.sessions[session].locks["a"]; l != nil {
+		t.Errorf("the lock stays busy: %+v", l.primary)
+	}
+}
+
+// upgradeTwo opens a session with the shared holds 5 and 6, and asks to upgrade both.
+func (s *script) upgradeTwo() (session uint64, upgrades []*dlmv1.Request) {
+	session = s.open()
+	for _, token := range []uint64{5, 6} {
+		_, r := s.sharedAcquire(session, nil)
+		s.logged(session, r[0], &dlmv1.Answer{Token: token})
+	}
+	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: 5})
+	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: 6})
+	return session, s.requests()
 }
