@@ -21,3 +21,24 @@ func TestWorkThatAwaitsKeysThrottlesNoAppend(t *testing.T) {
 		}
 	}
 }
+
+// A request is repeated until a token fits its session, whether its denial is logged or not.
+func TestDeniedRequestThrottlesNoOther(t *testing.T) {
+	for _, index := range []uint64{0, 3} {
+		s := newScript(t, Config{UnderWay: 1})
+		session := s.open()
+		s.e.CredentialsChanged(s.now)
+		s.linkWith(1)
+		denied := s.e.Lock(s.now, 0, session, acquire("a"))
+		s.answer(&dlmv1.Answer{
+			Session: session, Sequence: s.requests()[0].GetSequence(), Index: index, Reason: dlmv1.Reason_REASON_DENIED,
+		})
+		if s.e.calls.get(denied) == nil {
+			t.Fatalf("index %d: the call has ended", index)
+		}
+		s.e.Lock(s.now, 0, session, acquire("b"))
+		if got := s.e.HeldBack(); got != 0 {
+			t.Errorf("index %d: %d calls are throttled", index, got)
+		}
+	}
+}
