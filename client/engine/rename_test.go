@@ -8,6 +8,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client/engine/internal/jitter"
 )
 
 // deny answers a request under another name. The stamp may be that of an earlier entry.
@@ -185,4 +186,40 @@ func TestRefusedRenewalGetsItsTurnBeforeAnotherName(t *testing.T) {
 	if attempts != 3 {
 		t.Errorf("the client goes back to the earlier name after %d attempts, want 3", attempts)
 	}
+}
+
+// Sessions of different names take turns, so a pause could outlast every turn of the owner's credentials.
+func TestDeniedRequestIsRepeatedOnTheNextLink(t *testing.T) {
+	calls := map[string]func(s *script, id uint64){
+		"close":   func(s *script, id uint64) { s.e.CloseSession(s.now, 0, id) },
+		"release": func(s *script, id uint64) { s.e.HandOver(s.now, 0, id, "x", 5, 0) },
+		"acquire": func(s *script, id uint64) { s.e.Lock(s.now, 0, id, acquire("y")) },
+	}
+	for name, call := range calls {
+		for denial, index := range map[string]uint64{"another name": 2, "a withdrawn token": 0} {
+			t.Run(name+" under "+denial, func(t *testing.T) {
+				s := newScript(t, Config{})
+				id := s.open()
+				s.lock(id, "x", 5)
+				s.e.CredentialsChanged(s.now)
+				s.linkWith(1)
+				call(s, id)
+				denied := s.requests()[0]
+				s.e.sessions[id].awaited.find(denied.GetSequence()).backoff = longBackoff(s.e)
+				s.answer(&dlmv1.Answer{Session: id, Sequence: denied.GetSequence(), Index: index, Reason: dlmv1.Reason_REASON_DENIED})
+				isCopy := func(r *dlmv1.Request) bool { return r.GetSequence() == denied.GetSequence() }
+				if sent := s.linkWith(0); !slices.ContainsFunc(sent, isCopy) {
+					t.Errorf("the link with the earlier credentials begins with %v, want %v among them", sent, denied)
+				}
+			})
+		}
+	}
+}
+
+// longBackoff returns the backoff of a request that has been refused many times.
+func longBackoff(e *Engine) (b jitter.Backoff) {
+	for range 10 {
+		b.Next(e.rng, e.cfg.BackoffMin, e.cfg.BackoffMax)
+	}
+	return b
 }
