@@ -129,7 +129,7 @@ func (s *session) abandonAcquire(r *request) {
 func (s *session) dropUnsentAcquire(r *request) {
 	s.remove(r)
 	if r.replaces != nil {
-		s.onChangeFailed(r)
+		s.finishChange(r)
 		return
 	}
 	for _, acq := range r.allAcquisitions() {
@@ -151,7 +151,7 @@ func (s *session) onCancelAnswer(r *request, a *dlmv1.Answer) {
 		if granted && len(a.GetHolds()) == 1 {
 			s.onChangeGranted(acquire, a)
 		} else {
-			s.onChangeFailed(acquire)
+			s.finishChange(acquire)
 		}
 	case acquire.acquisitions != nil:
 		for _, acq := range acquire.acquisitions {

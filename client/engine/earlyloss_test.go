@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"testing"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -60,17 +61,75 @@ func TestEarlyLossOutlastsManyOthers(t *testing.T) {
 	}
 }
 
-// Two holds are being upgraded, and the loss of the second one's new token is taken for the first one's.
-func TestLossOfAChangeIsTakenForAnother(t *testing.T) {
+// Two holds are being upgraded. The first was revoked without a block, so the second got token 7, which is
+// revoked too. Only that last notice arrives.
+func TestRevocationOfOneOfTwoChanges(t *testing.T) {
+	for _, grantFirst := range []bool{false, true} {
+		s := newScript(t, Config{})
+		session, upgrades := s.upgradeTwo()
+		grant := func() {
+			s.logged(session, upgrades[1], &dlmv1.Answer{Token: 7, Holds: []*dlmv1.Hold{{Lock: "a", Token: 7}}})
+		}
+		s.revoked(session, 7)
+		if s.e.Held(s.now, session, "a", 5) || s.e.Held(s.now, session, "a", 6) {
+			t.Fatal("a hold that may be revoked goes on")
+		}
+		if released := s.released(); len(released) > 0 {
+			t.Fatalf("%v were released before any Unlock", released)
+		}
+		if grantFirst {
+			grant()
+		}
+		s.e.Unlock(s.now, 0, session, "a", 5)
+		if released := s.confirmReleases(session); !slices.Equal(released, []uint64{5}) {
+			t.Errorf("grant first %v: the first Unlock has released %v", grantFirst, released)
+		}
+		s.e.Unlock(s.now, 0, session, "a", 6)
+		if !grantFirst {
+			grant()
+		}
+		s.logged(session, upgrades[0], &dlmv1.Answer{Reason: dlmv1.Reason_REASON_LOCK_REVOKED})
+		if released := s.confirmReleases(session); !slices.Contains(released, 7) {
+			t.Errorf("grant first %v: the second Unlock has released %v", grantFirst, released)
+		}
+		if l := s.e.sessions[session].locks["a"]; l != nil {
+			t.Errorf("grant first %v: the lock stays busy: %+v", grantFirst, l.primary)
+		}
+	}
+}
+
+// Each keep-alive's answer lists a loss again, until its token is released.
+func TestRepeatedLossSparesALaterChange(t *testing.T) {
 	s := newScript(t, Config{})
-	session, upgrades := s.upgradeTwo()
-	s.revoked(session, 7)
-	s.e.Unlock(s.now, 0, session, "a", 7)
-	s.logged(session, s.requests()[0], &dlmv1.Answer{Reason: dlmv1.Reason_REASON_LOCK_REVOKED})
-	s.logged(session, upgrades[1], &dlmv1.Answer{Token: 7, Holds: []*dlmv1.Hold{{Lock: "a", Token: 7}}})
-	s.flush()
-	if s.e.Held(s.now, session, "a", 6) || s.e.Held(s.now, session, "a", 7) {
-		t.Error("a revoked hold goes on")
+	session := s.open()
+	for _, token := range []uint64{5, 6} {
+		_, r := s.sharedAcquire(session, nil)
+		s.logged(session, r[0], &dlmv1.Answer{Token: token})
+	}
+	s.sharedAcquire(session, nil) // it gets token 7
+	for _, token := range []uint64{5, 6} {
+		s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: token})
+		s.flush()
+		s.revoked(session, 7)
+	}
+	if !s.e.Held(s.now, session, "a", 6) {
+		t.Error("a hold has ended whose change began after the revocation")
+	}
+}
+
+// The server has ended the hold of a waiting reader at its limit, before the grant arrives.
+func TestHoldLimitOfAnotherGrantSparesAChange(t *testing.T) {
+	s := newScript(t, Config{})
+	session := s.open()
+	_, first := s.sharedAcquire(session, nil)
+	s.logged(session, first[0], &dlmv1.Answer{Token: 5})
+	s.sharedAcquire(session, nil)
+	s.e.Change(s.now, 0, session, &dlmv1.Acquire{Lock: "a", Replaces: 5})
+	s.notice(&dlmv1.Notice{
+		Kind: dlmv1.Notice_KIND_LOCK_LOST, Session: session, Lock: "a", Token: 6, Reason: dlmv1.Reason_REASON_HOLD_LIMIT,
+	})
+	if s.released()[5] || !s.e.Held(s.now, session, "a", 5) {
+		t.Error("a valid hold has ended")
 	}
 }
 
@@ -90,24 +149,13 @@ func TestReleaseBeforeTheGrantOfAChange(t *testing.T) {
 	}
 }
 
-// The same, but the grant arrives while the first hold has yet to confirm the loss of that token.
-func TestTwoLostHoldsClaimOneToken(t *testing.T) {
-	s := newScript(t, Config{})
-	session, upgrades := s.upgradeTwo()
-	s.revoked(session, 7)
-	s.logged(session, upgrades[1], &dlmv1.Answer{Token: 7, Holds: []*dlmv1.Hold{{Lock: "a", Token: 7}}})
-	s.flush()
-	s.e.Unlock(s.now, 0, session, "a", 6)
-	s.e.Unlock(s.now, 0, session, "a", 7)
-	s.logged(session, upgrades[0], &dlmv1.Answer{Reason: dlmv1.Reason_REASON_STALE_TOKEN})
-	for r := s.requests(); len(r) > 0; r = s.requests() {
-		for _, release := range r {
-			s.logged(session, release, &dlmv1.Answer{Reason: dlmv1.Reason_REASON_LOCK_REVOKED})
-		}
+// confirmReleases answers the next requests as releases of revoked holds, and returns their tokens.
+func (s *script) confirmReleases(session uint64) (tokens []uint64) {
+	for _, r := range s.requests() {
+		tokens = append(tokens, r.GetRelease().GetToken())
+		s.logged(session, r, &dlmv1.Answer{Reason: dlmv1.Reason_REASON_LOCK_REVOKED})
 	}
-	if l := s.e.sessions[session].locks["a"]; l != nil {
-		t.Errorf("the lock stays busy: %+v", l.primary)
-	}
+	return tokens
 }
 
 // upgradeTwo opens a session with the shared holds 5 and 6, and asks to upgrade both.
