@@ -23,7 +23,6 @@ type historyRecorder struct {
 	tokens   []uint64             // in the order in which they became known
 
 	holdLostAt    map[uint64]time.Duration // by token: when its client first reported it lost
-	announcedAt   map[uint64]time.Duration // of the tokens that a mode change has first shown
 	sessionLostAt map[uint64]time.Duration // by session, like the next two
 	ttl           map[uint64]time.Duration
 	renewedAt     map[uint64]time.Duration // when the newest request that succeeded was sent
@@ -50,8 +49,7 @@ func recordHistory(s *Suite) {
 	h := &historyRecorder{
 		Suite: s, open: map[*observe.Call]*pastCall{}, holds: map[uint64]*pastHold{},
 		holdLostAt: map[uint64]time.Duration{}, sessionLostAt: map[uint64]time.Duration{},
-		announcedAt: map[uint64]time.Duration{},
-		ttl:         map[uint64]time.Duration{}, renewedAt: map[uint64]time.Duration{},
+		ttl: map[uint64]time.Duration{}, renewedAt: map[uint64]time.Duration{},
 	}
 	s.recorder = h
 	s.On.CallMade.Subscribe(func(call *observe.Call) {
@@ -122,7 +120,6 @@ func (h *historyRecorder) setHold(token uint64, hold *pastHold) {
 // sawHold records a hold whose grant may not have reached any caller. It was granted after the
 // session's first acquire of that lock. If there is none, no order of operations will explain it.
 func (h *historyRecorder) sawHold(token, session uint64, lock string, shared bool) {
-	h.forgetGuess(token) // this sighting is better evidence
 	if h.holds[token] != nil {
 		return
 	}
@@ -194,28 +191,12 @@ func (h *historyRecorder) notified(n observe.Notification) {
 	case observe.ModeChanged: // its call may have been abandoned
 		if h.holds[n.NewToken] == nil {
 			h.sawHold(n.NewToken, n.Session, n.Lock, n.Shared)
-			h.announcedAt[n.NewToken] = h.Now()
 		}
 	case observe.LockLost:
-		h.forgetGuess(n.Token)
 		h.holdLostAt[n.Token] = cmp.Or(h.holdLostAt[n.Token], h.Now())
 	case observe.SessionLost:
 		h.sessionLostAt[n.Session] = cmp.Or(h.sessionLostAt[n.Session], h.Now())
 	}
-}
-
-// forgetGuess drops a hold that is known only from a mode change of this instant. An engine that
-// hears of an unknown token's loss assumes that its pending change was granted, and reports both.
-// The token may be that of another acquire, in another mode.
-func (h *historyRecorder) forgetGuess(token uint64) {
-	at, announced := h.announcedAt[token]
-	delete(h.announcedAt, token)
-	hold := h.holds[token]
-	if !announced || at != h.Now() || hold == nil || !hold.unclaimed {
-		return
-	}
-	delete(h.holds, token)
-	h.tokens = slices.DeleteFunc(h.tokens, func(other uint64) bool { return other == token })
 }
 
 // answerReceived notes that a request that succeeded has renewed its session, after it was sent.
