@@ -29,6 +29,7 @@ type caller struct {
 	courier *courier
 	audit   *audit
 	limits  *rand.Rand // draws only hold limits, so that they shift no other draw of a seed
+	variant variant
 
 	session  *sessionRecord
 	sequence uint64 // unused
@@ -40,7 +41,7 @@ func (w *world) startCallers(s step) {
 	w.calm()
 	w.audit, w.courier = newAudit(w.ledger), w.newCourier(s.mishaps, 2*callerTTL)
 	for i := range s.count {
-		c := &caller{worker: w.newWorker(fmt.Sprint("caller-", i)), w: w, courier: w.courier, audit: w.audit}
+		c := &caller{worker: w.newWorker(fmt.Sprint("caller-", i)), w: w, courier: w.courier, audit: w.audit, variant: s.variant}
 		c.limits = rand.New(rand.NewPCG(w.plan.seed, uint64(i)))
 		w.apps = append(w.apps, c.worker)
 		w.running.Go(func() {
@@ -188,7 +189,7 @@ func (c *caller) takeTurn(stopRenewing func()) ending {
 func (c *caller) misbehaves(oneIn int) bool { return c.rng.IntN(oneIn) == 0 && !c.w.planEnded.Load() }
 
 func (c *caller) drawAcquire() (body map[string]any, numbered bool) {
-	body, numbered = map[string]any{}, c.rng.IntN(4) > 0
+	body, numbered = map[string]any{}, c.rng.IntN(4) > 0 && c.variant != noSequences
 	if numbered && c.rng.IntN(2) == 0 {
 		body["poll"] = "1500ms"
 	}

@@ -112,6 +112,18 @@ func TestDrawnHTTP(t *testing.T) {
 	runPlans(t, httpPlanOf, "make wholecluster HTTP=1", 5, 60)
 }
 
+// Few HTTP plans repeat an acquire without a sequence while it waits, and others queue behind it.
+func TestRepeatsWithoutSequence(t *testing.T) {
+	testsize.Slow(t)
+	runPlans(t, func(seed int) plan {
+		return plan{seed: uint64(seed), rtt: 20 * ms, uptime: 10 * time.Minute, steps: []step{
+			{action: actGrow, count: 1, flags: flags{join: joinAll}},
+			{action: actStartCallers, variant: noSequences, count: 12, mishaps: 40},
+			{action: actCheckFile},
+		}}
+	}, "go test ./test/wholecluster -run "+t.Name(), 2, 12)
+}
+
 func TestDrawnRotations(t *testing.T) {
 	runPlans(t, rotationPlanOf, "make wholecluster ROTATIONS=1", 3, 10)
 }

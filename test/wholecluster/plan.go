@@ -100,6 +100,8 @@ const (
 
 	keepRunning variant = "and leave them running" // actRemove
 
+	noSequences variant = "whose acquires have no sequence" // actStartCallers
+
 	vanished     variant = "of a host that vanishes for a while, and bootstrap it" // actWipe
 	coldStart    variant = "while all members are down"
 	bootstrapToo variant = "and bootstrap again"
