@@ -127,7 +127,12 @@ func start(t *testing.T, program, dir string, args ...string) (*rig.Server, stri
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { s.Kill() })
+	t.Cleanup(func() {
+		s.Kill()
+		if t.Failed() {
+			t.Logf("the log of process %d:\n%s", s.Pid(), s.Log())
+		}
+	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	serving, err := s.Ready(ctx)
