@@ -60,3 +60,14 @@ func TestListenAgainOutlastsAnInheritedSocket(t *testing.T) {
 	}
 	again.Close()
 }
+
+func TestConfinedReachesOnlyItsAddresses(t *testing.T) {
+	own, foreign := must(Listen()), must(Listen())
+	defer own.Close()
+	defer foreign.Close()
+	network := Confined{own.Addr().String()}
+	must(network.DialContext(t.Context(), "tcp", own.Addr().String())).Close()
+	if _, err := network.DialContext(t.Context(), "tcp", foreign.Addr().String()); !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("an address that is not listed: got %v, want a refusal", err)
+	}
+}
