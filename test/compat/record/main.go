@@ -38,6 +38,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -273,7 +274,11 @@ func raw(m proto.Message) json.RawMessage {
 // open begins a session. Its TTL is the longest, so that it lives on while a test looks at it.
 func (t *teller) open(name string, ttl time.Duration) uint64 {
 	key := sha256.Sum256([]byte(name))
-	r := &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: key[:16], TtlNanos: uint64(ttl), Label: name}}}
+	return t.openWithKey(key[:16], name, ttl)
+}
+
+func (t *teller) openWithKey(key []byte, name string, ttl time.Duration) uint64 {
+	r := &dlmv1.Request{Op: &dlmv1.Request_Open{Open: &dlmv1.Open{Key: key, TtlNanos: uint64(ttl), Label: name}}}
 	a, err := t.locks.Call(t.ctx, r)
 	check(err)
 	t.Exchanges = append(t.Exchanges, Exchange{raw(r), raw(a)})
@@ -428,6 +433,8 @@ func (t *teller) story(withSnapshot bool) {
 	t.pools(c, d)
 	t.namedPool(a, b)
 	t.comparisons(b, c)
+	t.reasons(a)
+	t.pinned()
 	// Released, refused, cancelled.
 	released := t.ask(d, acquire("released", exclusive)).GetToken()
 	t.ask(d, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: &dlmv1.Release{Lock: "released", Token: released}}})
@@ -447,7 +454,7 @@ func (t *teller) story(withSnapshot bool) {
 	t.ask(closed, &dlmv1.Request{Op: &dlmv1.Request_Close{Close: &dlmv1.Close{}}})
 	t.ask(c, &dlmv1.Request{Op: &dlmv1.Request_RevokeSession{RevokeSession: &dlmv1.RevokeSession{Session: revoked, Now: true}}})
 	sessions := &dlmv1.Read{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{}}}
-	t.until("a session has expired", func() bool { return len(t.query(sessions).GetSessions()) == 4 })
+	t.until("a session has expired", func() bool { return len(t.query(sessions).GetSessions()) == 5 })
 
 	table := &dlmv1.Read{Op: &dlmv1.Read_GetStatus{GetStatus: &dlmv1.GetStatus{}}}
 	if withSnapshot {
@@ -498,6 +505,17 @@ func (t *teller) pools(holder, waiter uint64) {
 	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Slot: 1, Why: "fan"})
 	t.queue(waiter, slots(2)) // before entries of version 8, the next change would reject it
 	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_ENABLE, Slot: 0})
+}
+
+// pinned adds a session that refuses a takeover, which needs log entries of version 11.
+func (t *teller) pinned() {
+	session := t.openWithKey([]byte(dlmv1.PinnedKey+"recorded"), "pinned", 24*time.Hour)
+	t.ask(session, acquire("pinned", exclusive))
+	attach := &dlmv1.Attach{Key: []byte("another process!")}
+	_, err := t.locks.Call(t.ctx, &dlmv1.Request{Session: session, Op: &dlmv1.Request_Attach{Attach: attach}})
+	if status.Code(err) != codes.InvalidArgument {
+		check(fmt.Errorf("a takeover of a pinned session was not refused as invalid: %w", err))
+	}
 }
 
 const minimumHold = uint64(12 * time.Hour)

@@ -78,3 +78,47 @@ func (t *teller) comparisons(holder, waiter uint64) {
 	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Names: []string{"oldest"}, Why: "cracked"})
 	t.queue(waiter, selecting("version<10"))
 }
+
+// reasons adds what needs log entries of version 11: slots with several reasons, changes by selector,
+// grants that spread over the free slots, and an acquire that refuses a named pool.
+func (t *teller) reasons(holder uint64) {
+	const pool = "watches"
+	change := func(op *dlmv1.ChangePool) {
+		op.Pool = pool
+		t.ask(holder, &dlmv1.Request{Op: &dlmv1.Request_ChangePool{ChangePool: op}})
+	}
+	take := func(selector string) uint64 {
+		r := acquire(pool, shared)
+		r.GetAcquire().Pool, r.GetAcquire().Selector = true, selector
+		return t.ask(holder, r).GetToken()
+	}
+	release := func(token uint64, ending *dlmv1.Ending) {
+		op := &dlmv1.Release{Lock: pool, Token: token, Ending: ending}
+		t.ask(holder, &dlmv1.Request{Op: &dlmv1.Request_Release{Release: op}})
+	}
+	change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_APPLY, Inventory: []*dlmv1.ChangePool_Slot{
+		{Name: "broken", Attributes: "rack=1"},
+		{Name: "drained", Attributes: "rack=1"},
+		{Name: "first", Attributes: "rack=2"},
+		{Name: "second", Attributes: "rack=2"},
+		{Name: "third", Attributes: "rack=2"},
+	}})
+
+	broken := take("name=broken")
+	for _, why := range []string{"new hub", "power", "cabling"} {
+		change(&dlmv1.ChangePool{Kind: dlmv1.ChangePool_KIND_DISABLE, Selector: "rack=1", Why: why})
+	}
+	release(broken, &dlmv1.Ending{Disable: true, Clean: true})
+	change(&dlmv1.ChangePool{
+		Kind: dlmv1.ChangePool_KIND_ENABLE, WholePool: true, Removes: dlmv1.ChangePool_REMOVES_WHY, Why: "power",
+	})
+
+	for range 4 {
+		release(take("rack=2"), &dlmv1.Ending{Clean: true})
+	}
+	take("rack=2")
+
+	whole := acquire(pool, exclusive)
+	whole.GetAcquire().RefuseNamedPool = true
+	t.refused(holder, whole)
+}
