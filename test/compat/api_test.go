@@ -15,10 +15,7 @@ var stablePackages = []string{"dlm/api/dlm/v1", "dlm/api/dlm/v1/dlmv1grpc", "dlm
 
 // acceptedChanges has lines of apicheck about names that no page of the last release's manual shows.
 // Each needs an upgrade step in the changelog. Recording the next release empties the list.
-var acceptedChanges = []string{
-	"dlm/client: (*Client).Found: removed",
-	"dlm/client: (*Client).RecordsOutcomes: removed",
-}
+var acceptedChanges = []string{}
 
 // Programs written against the Go packages of the last release still compile.
 func TestGoAPI(t *testing.T) {

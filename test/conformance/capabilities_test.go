@@ -71,8 +71,7 @@ const (
 )
 
 // unreleased has what the drivers declare, but the last release's libraries lack.
-const unreleased = awaitsUnlocks | checksReleases | limitsWaits | repeatsReleases | sendsPoolTries | hasThreadLocks |
-	hasFleets
+const unreleased capability = 0
 
 var capabilityNames = map[string]capability{
 	"wait":               hasWaits,

@@ -1,5 +1,3 @@
-//go:build !release0.11
-
 package wholecluster
 
 import (

@@ -16,9 +16,6 @@ import (
 	"dlm/client"
 )
 
-// divide is Client.Divide, which the last release lacks.
-var divide func(*client.Client, context.Context, string, int, func(context.Context, int, *client.Lock) error) error
-
 // divider is a process that calls Divide for each fleet, on a host of its own.
 type divider struct {
 	name    string
@@ -56,7 +53,7 @@ func (w *world) startDivider() {
 		defer calls.Wait()
 		for fleet := range d.fleets {
 			calls.Go(func() {
-				err := divide(c, ctx, fleetName(fleet), d.partitions, func(ctx context.Context, number int, l *client.Lock) error {
+				err := c.Divide(ctx, fleetName(fleet), d.partitions, func(ctx context.Context, number int, l *client.Lock) error {
 					return d.work(ctx, k, partition{fleet, number}, l)
 				})
 				d.returned(k, fleet, ctx.Err() != nil, err)

@@ -86,7 +86,7 @@
 // # Releases
 //
 // scripts/regressions copies this package into the last release, and compiles it there with a tag
-// such as release0.11. A file that needs a newer API must exclude itself by that tag.
+// such as release0.12. A file that needs a newer API must exclude itself by that tag.
 // TestAgainstRelease compares the two programs.
 //
 // # Limits

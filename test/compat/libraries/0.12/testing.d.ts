@@ -1,11 +1,14 @@
-// The declarations of dlm-client/testing in release 0.11.
+// The declarations of dlm-client/testing in release 0.12.
 import { Client } from "./typescript";
 export declare class Fake {
-    constructor({ appendBytes }?: {
+    constructor(options?: {
         appendBytes?: number;
     });
     client(label?: string): Client;
-    lose(name: string): void;
+    lose(name: string, { slot }?: {
+        slot?: number;
+    }): void;
+    loseClient(label: string): void;
     revoke(name: string, why?: string): void;
     beginOutage(): void;
     endOutage(): void;

@@ -1,4 +1,4 @@
-// The declarations of release 0.11, without comments and private members.
+// The declarations of release 0.12, without comments and private members.
 type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
 type Selecting = {
     select: string;
@@ -40,6 +40,7 @@ export declare class Client {
     acquireAll(names: Iterable<string>, options?: LockOptions): Promise<LockGroup>;
     acquireAll(names: Iterable<string>, options: TryOptions): Promise<LockGroup | null>;
     lead<T>(name: string, options: LeadOptions, callback: Callback<HeldLock, T>): Promise<T>;
+    divide(name: string, options: DivideOptions, work: (partition: number, lock: PartitionLock) => unknown): Promise<void>;
     observe(name: string, options?: ObserveOptions): AsyncGenerator<Leader | null, void, undefined>;
     lookup(name: string, options?: QueryOptions): Promise<LockState>;
     check(name: string, token: bigint, options?: QueryOptions): Promise<boolean>;
@@ -96,6 +97,7 @@ export interface PoolLock extends HeldLock {
 }
 export interface Lock extends Omit<LockPart, "delete">, Omit<Held, "extend"> {
 }
+export type PartitionLock = Pick<HeldLock, "name" | "token" | "signal" | "held">;
 export interface LockGroup extends Held {
     readonly locks: readonly LockPart[];
 }
@@ -129,6 +131,11 @@ export interface LockOptions extends LeadOptions {
 }
 export interface TryOptions extends Omit<LockOptions, "ifAvailable"> {
     ifAvailable: boolean;
+}
+export interface DivideOptions {
+    partitions: number;
+    ttlMs?: number;
+    signal?: AbortSignal;
 }
 export interface ObserveOptions {
     withinMs?: number;

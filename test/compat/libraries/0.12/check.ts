@@ -18,6 +18,7 @@ export type Results = [
   Accepts<released.LockGroup, today.LockGroup>,
   Accepts<released.LockPart, today.LockPart>,
   Accepts<released.LockState, today.LockState>,
+  Accepts<released.PartitionLock, today.PartitionLock>,
   Accepts<released.PoolLock, today.PoolLock>,
   Accepts<released.Slot, today.Slot>,
   Accepts<released.StoredFile, today.StoredFile>,
@@ -31,6 +32,7 @@ export type Mocks = [
   Accepts<today.Lock, released.Lock>,
   Accepts<today.LockGroup, released.LockGroup>,
   Accepts<today.LockPart, released.LockPart>,
+  Accepts<today.PartitionLock, released.PartitionLock>,
   Accepts<today.PoolLock, released.PoolLock>,
   Accepts<today.Slot, released.Slot>,
 ];
@@ -38,6 +40,7 @@ export type Mocks = [
 // Pick fails if an option has gone.
 export type Options = [
   Accepts<Pick<today.ClientOptions, keyof released.ClientOptions>, released.ClientOptions>,
+  Accepts<Pick<today.DivideOptions, keyof released.DivideOptions>, released.DivideOptions>,
   Accepts<Pick<today.LeadOptions, keyof released.LeadOptions>, released.LeadOptions>,
   Accepts<Pick<today.LockOptions, keyof released.LockOptions>, released.LockOptions>,
   Accepts<Pick<today.ObserveOptions, keyof released.ObserveOptions>, released.ObserveOptions>,
