@@ -36,6 +36,7 @@ func (c *oidcCluster) expectMark(what, token string, want bool) {
 
 func TestEveryMemberSaysThatATokenHasOnlyExpired(t *testing.T) {
 	c := startOIDC(t)
+	c.expect("valid", c.tlsAs(""), c.token(nil), "@oidc:ci:team/job", "") // awaits the issuer's keys
 	expired := c.token(map[string]any{"exp": time.Now().Add(-time.Hour).Unix()})
 	for _, address := range c.addresses {
 		_, err := callerOverRaw(timeout(t), address, c.tlsAs(""), expired)
@@ -46,6 +47,12 @@ func TestEveryMemberSaysThatATokenHasOnlyExpired(t *testing.T) {
 		if !slices.ContainsFunc(status.Convert(err).Details(), isUnmarkedExpiry) {
 			t.Errorf("%s refuses without the reason EXPIRED: %v", address, err)
 		}
+		if body := c.statusOverHTTP(address, expired); body["expired"] != true {
+			t.Errorf("%s refuses an expired token over HTTP with %v", address, body)
+		}
+		if body := c.statusOverHTTP(address, c.token(map[string]any{"sub": "stranger"})); body["expired"] != false {
+			t.Errorf("%s refuses a token without permissions over HTTP with %v", address, body)
+		}
 	}
 }
 
@@ -55,14 +62,19 @@ func hasMark(_ string, err error) bool {
 }
 
 func (c *oidcCluster) markedOverHTTP(address, token string) bool {
+	body := c.statusOverHTTP(address, token)
+	return body["expired_unused"] == true && body["reason"] == "forbidden"
+}
+
+// statusOverHTTP returns the body of the response to a request for the status.
+func (c *oidcCluster) statusOverHTTP(address, token string) (body map[string]any) {
 	r, _ := http.NewRequestWithContext(timeout(c.TB), http.MethodGet, "https://"+address+"/v1/status", nil)
 	r.Header.Set("Authorization", "Bearer "+token)
 	response, err := (&http.Transport{TLSClientConfig: c.tlsAs(""), DisableKeepAlives: true}).RoundTrip(r)
 	c.check(err)
 	defer response.Body.Close()
-	var body map[string]any
 	c.check(json.NewDecoder(response.Body).Decode(&body))
-	return body["expired_unused"] == true && body["reason"] == "forbidden"
+	return body
 }
 
 func TestOnlyAnExpiredUnusedTokenIsMarked(t *testing.T) {

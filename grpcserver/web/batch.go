@@ -74,6 +74,8 @@ type outcome struct {
 	StampMS    uint64 `json:"stamp_ms,omitempty" doc:"For renew: the cluster time of the renewal, in milliseconds. A hold limit passes no earlier than (deadline_ms - stamp_ms) / (1 + drift_ppm / 1000000) after the caller first sent this sequence."`
 	DriftPPM   uint64 `json:"drift_ppm,omitempty" doc:"For renew: the assumed difference in clock rates, in parts per million."`
 
+	Expired *bool `json:"expired,omitempty" doc:"For denied: whether the cause is that the caller's token has expired."`
+
 	Also []alsoOut `json:"also,omitempty" doc:"For acquire: the additional locks, in the order of the request. With too_old, this and token name the holds that remain of a grant; release them."`
 
 	Named []namedSlot `json:"named_slots,omitempty" doc:"In a named pool, the description of each of the slots."`
@@ -245,8 +247,8 @@ func (in *requestIn) operation() (*dlmv1.Request, error) {
 // cannot work under a grant that its mailbox may still abandon.
 func outcomeOf(op string, a *dlmv1.Answer, driftPPM uint64) outcome {
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
-		f := failureOf(told(a.GetReason(), a.GetDetail(), 0, 0))
-		return outcome{Status: int64(f.status), Reason: f.Reason, Message: f.Message}
+		f := failureOf(told(a.GetReason(), a.GetDetail(), 0, a.GetLimit()))
+		return outcome{Status: int64(f.status), Reason: f.Reason, Message: f.Message, Expired: f.Expired}
 	}
 	rho := rhoOf(driftPPM)
 	until := func(deadline uint64) int64 {

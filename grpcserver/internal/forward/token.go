@@ -63,7 +63,7 @@ func tellTokenStays(client net.Conn, first []byte) {
 	why := status.Convert(errTokenStays).Message()
 	var said []byte
 	if listener.IsHTTP(first) {
-		body := fmt.Sprintf("{\"reason\":\"forbidden\",\"message\":%q}\n", why)
+		body := fmt.Sprintf("{\"reason\":\"forbidden\",\"message\":%q,\"expired\":false}\n", why)
 		said = fmt.Appendf(nil, "HTTP/1.1 %d Forbidden\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s",
 			http.StatusForbidden, len(body), body)
 	} else {

@@ -43,7 +43,7 @@ func (e undecidedError) GRPCStatus() *status.Status {
 // ErrUnused is part of the refusal of an expired token that no session in this member's lock table
 // remembers. A token of a former audience or issuer's address counts as expired.
 //
-// The fleets of the Python, TypeScript and Java libraries look for this text, so it must not change.
+// The Python, TypeScript and Java libraries of 0.12 look for this text, so it must not change.
 var ErrUnused = errors.New("no open session uses it")
 
 // A Verifier authenticates JWTs. It is safe for concurrent use.
