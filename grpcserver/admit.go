@@ -33,6 +33,7 @@ var (
 	errParts      = status.Error(codes.Unavailable, "the server is no longer the leader: connect again")
 	errBegins     = status.Error(codes.Unavailable, "the server has just been elected leader and does not serve yet")
 	errBehind     = status.Error(codes.Unavailable, "the server has not caught up with the leader yet, or is waiting to become a voter")
+	errHasCluster = status.Errorf(codes.AlreadyExists, "this server %v", admission.ErrExists)
 	errNoRoom     = status.Error(codes.Unavailable, "the server cannot store its log or the cluster's files: the disk is full; it resumes as soon as there is space")
 	errNoInodes   = status.Error(codes.Unavailable, "the server cannot store its log or the cluster's files: the disk is full, for lack of inodes; it resumes as soon as there are enough")
 )
@@ -137,10 +138,14 @@ func refusal(ctx context.Context, method string) error {
 var dlmPackage = string(dlmv1.File_dlm_v1_dlm_proto.Package()) + "."
 
 func (s *Server) admitCall(ctx context.Context, r any, info *grpc.UnaryServerInfo, call grpc.UnaryHandler) (any, error) {
+	bootstraps := info.FullMethod == dlmv1grpc.Group_Found_FullMethodName
 	if why := refusal(ctx, info.FullMethod); why != nil {
+		if bootstraps && status.Code(why) == codes.Unavailable && s.starter.Phase() == admission.Running {
+			return nil, errHasCluster // a member knows that without a leader
+		}
 		return nil, why
 	}
-	if ours(info.FullMethod) && info.FullMethod != dlmv1grpc.Group_Found_FullMethodName { // which is for who has no state yet
+	if ours(info.FullMethod) && !bootstraps { // which is for a server without state
 		if err := s.admit(ctx); err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -21,14 +22,17 @@ import (
 
 func TestEmptyServerWaitsForABootstrap(t *testing.T) {
 	for name, remove := range map[string]func(*Options){
-		"advertise":   func(o *Options) { o.PeerSecret = nil },
-		"peer secret": func(o *Options) { o.Advertise = "" },
+		"advertise":       func(o *Options) { o.PeerSecret = nil },
+		"peer secret":     func(o *Options) { o.Advertise = "" },
+		"beyond loopback": func(o *Options) { o.Advertise, o.PeerSecret = "", nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				network := &memoryNetwork{began: time.Now()}
 				m, l := network.newMember(t, 1)
-				remove(&m.o)
+				if remove(&m.o); !m.o.mayBeMember() {
+					l = onAllAddresses(l)
+				}
 				m.runAsItIs(l)
 				time.Sleep(time.Hour)
 				c, err := client.Dial(m.address, client.WithNetwork(network), client.WithClock(network.clock))
@@ -54,8 +58,58 @@ func TestEmptyServerWaitsForABootstrap(t *testing.T) {
 	}
 }
 
-// The others' --join names the first server, which has none. The operator may reach any of them.
-func TestBootstrapAtAServerThatJoins(t *testing.T) {
+// onAllAddresses makes a listener of a memoryNetwork look like that of a container.
+func onAllAddresses(l net.Listener) net.Listener {
+	m := l.(memoryListener)
+	m.address = netip.AddrPortFrom(netip.IPv4Unspecified(), m.address.Port())
+	return m
+}
+
+func TestThrowawayServerNeedsNoBootstrap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := &memoryNetwork{began: time.Now()}
+		m, l := network.newMember(t, 1)
+		m.o.Advertise, m.o.PeerSecret, m.o.AllowForgettingLocks = "", nil, true
+		m.runAsItIs(onAllAddresses(l))
+		c, err := client.Dial(m.address, client.WithNetwork(network), client.WithClock(network.clock))
+		check(t, err)
+		defer c.Close()
+		_, err = c.TryLock(timeout(t), "a")
+		check(t, err)
+	})
+}
+
+func TestMemberMayNotForgetLocks(t *testing.T) {
+	for _, o := range []Options{
+		{Join: []string{"a:1"}}, {Advertise: "a:1"}, {PeerSecret: []byte("known to all")}, {TLS: &TLS{}},
+	} {
+		o.Dir, o.AllowForgettingLocks = "data", true
+		if err := o.Validate(); !errors.Is(err, ErrOptions) || !strings.Contains(err.Error(), "throwaway") {
+			t.Errorf("%+v: %v", o, err)
+		}
+	}
+}
+
+// namedNetwork resolves every name to these hosts.
+type namedNetwork struct {
+	*memoryNetwork
+	hosts []string
+}
+
+func (n namedNetwork) LookupHost(context.Context, string) ([]string, error) { return n.hosts, nil }
+
+// bootstrapVia runs the bootstrap of a client that lists these addresses.
+func bootstrapVia(t *testing.T, network client.Network, addresses ...string) error {
+	t.Helper()
+	c, err := client.Dial(addresses[0], client.WithServers(addresses[1:]...), client.WithNetwork(network))
+	check(t, err)
+	defer c.Leave()
+	_, err = c.Bootstrap(timeout(t), "test", 0)
+	return err
+}
+
+// The others' --join names only the first server, which has none.
+func TestServerThatOnlyJoinsRefusesABootstrap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := &memoryNetwork{began: time.Now()}
 		first, l := network.newMember(t, 1)
@@ -66,26 +120,58 @@ func TestBootstrapAtAServerThatJoins(t *testing.T) {
 			m.run(l)
 			all = append(all, m)
 		}
-		bootstrap := func(m *comrade, expect int) error {
-			c, err := client.Dial(m.address, client.WithNetwork(network), client.WithClock(network.clock))
-			check(t, err)
-			defer c.Close()
-			_, err = c.Bootstrap(timeout(t), "test", expect)
-			return err
+		for _, listed := range [][]string{{all[1].address}, {all[1].address, all[2].address}} {
+			err := bootstrapVia(t, network, listed...)
+			if !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "only joins") {
+				t.Errorf("at %v: %v", listed, err)
+			}
 		}
-		if err := bootstrap(all[1], 9); !errors.Is(err, client.ErrRefused) {
-			t.Errorf("with too few servers: %v", err)
-		}
-		if err := bootstrap(first, 0); !errors.Is(err, client.ErrRefused) {
-			t.Errorf("beside another server's attempt: %v", err)
-		}
-		check(t, bootstrap(all[1], 0))
+		check(t, bootstrapVia(t, network, all[1].address, all[2].address, first.address))
 		for _, m := range all {
 			m.waitForVoters(timeout(t), 3)
+			if err := bootstrapVia(t, network, m.address); !errors.Is(err, client.ErrExists) {
+				t.Errorf("again at %s: %v", m.address, err)
+			}
 		}
-		if err := bootstrap(first, 0); !errors.Is(err, client.ErrExists) {
-			t.Errorf("after a member has dialed: %v", err)
+	})
+}
+
+// An empty server without --join knows nothing of the cluster that the client lists beside it.
+func TestBootstrapAsksEveryListedServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := &memoryNetwork{began: time.Now()}
+		members := []*comrade{network.startMember(timeout(t), t, 1)}
+		for port := 2; port <= 3; port++ {
+			members = append(members, network.startMember(timeout(t), t, port, members[0].address))
 		}
+		for _, m := range members {
+			m.waitForVoters(timeout(t), 3)
+		}
+		l, err := network.listen("127.0.0.2:1")
+		check(t, err)
+		empty := newMember(t, t.TempDir(), l)
+		empty.o.Advertise, empty.o.Network, empty.o.Clock = empty.address, network, network.clock
+		empty.runAsItIs(l)
+		named := namedNetwork{network, []string{"127.0.0.2", "127.0.0.1"}}
+		want := func(situation string, wanted error) {
+			t.Helper()
+			time.Sleep(10 * time.Second)
+			member := members[0].address
+			for _, listed := range [][]string{{empty.address, member}, {member, empty.address}, {"all:1"}} {
+				if err := bootstrapVia(t, named, listed...); !errors.Is(err, wanted) {
+					t.Errorf("%s, at %v: got %v, want %v", situation, listed, err, wanted)
+				}
+			}
+		}
+		want("with a leader", client.ErrExists)
+		members[1].stop()
+		members[2].stop()
+		want("without a quorum", client.ErrExists)
+		members[0].stop()
+		want("while it is down", client.ErrRefused)
+
+		named.hosts = []string{"::1", "127.0.0.2"} // it listens on one IP family
+		check(t, bootstrapVia(t, named, "all:1"))
 	})
 }
 

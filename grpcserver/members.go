@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	dlmv1 "dlm/api/dlm/v1"
@@ -15,6 +18,7 @@ import (
 	"dlm/grpcserver/internal/audit"
 	"dlm/grpcserver/internal/listener"
 	"dlm/grpcserver/internal/startup"
+	"dlm/internal/bootstrap"
 	"dlm/internal/memberid"
 	"dlm/replica"
 	"dlm/replica/admission"
@@ -96,15 +100,18 @@ func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.
 	var servers []string
 	permissions, err := s.firstPermissions(caller)
 	if err == nil {
-		servers, err = s.starter.Bootstrap(ctx, int(r.GetExpect()), permissions)
+		servers, err = s.starter.Bootstrap(ctx, int(min(r.GetExpect(), math.MaxInt32)), permissions)
 	}
 	if errors.Is(err, startup.ErrEarly) {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	if err == nil {
 		s.audit.Action("found", "an operator is bootstrapping a cluster on this server", caller, "by", audit.Clip(r.GetBy()), "with", s.opts.Join)
-	} else if !errors.Is(err, startup.ErrBusy) {
+	} else if !errors.Is(err, startup.ErrBusy) && r.GetExpect() != bootstrap.Inquiry {
 		s.audit.Refused("found", "bootstrap refused", caller, "by", audit.Clip(r.GetBy()), "error", err)
+	}
+	if errors.Is(err, admission.ErrOnlyJoins) {
+		s.warnIf(grpc.SetTrailer(ctx, metadata.Pairs(bootstrap.OnlyJoins, "true")), "answering a bootstrap")
 	}
 	switch {
 	case errors.Is(err, startup.ErrBusy):

@@ -76,7 +76,7 @@ func startOn(t *testing.T, o Options, l net.Listener, dial func(context.Context,
 // ensureCluster gives a server that would wait for a bootstrap an existing cluster without permissions.
 func ensureCluster(t testing.TB, o Options) {
 	t.Helper()
-	if len(o.Join) > 0 || !o.mayBeMember() {
+	if len(o.Join) > 0 || !o.awaitsBootstrap() {
 		return
 	}
 	config := o.withDefaults().startup().Dir

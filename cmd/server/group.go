@@ -46,7 +46,7 @@ func (s settings) group(o *grpcserver.Options) error {
 		return fmt.Errorf("%w: --linger needs --rejoin; without it a removed member cannot return anyway", errUsage)
 	}
 	o.Join, o.Rejoin, o.Advertise, o.Name = s.join, s.rejoin, s.advertise, s.name
-	o.AllowSharedAddress = s.sharedAddress
+	o.AllowSharedAddress, o.AllowForgettingLocks = s.sharedAddress, s.mayForget
 	if s.peerSecret == "" {
 		return nil
 	}

@@ -16,7 +16,7 @@ func flagGroups() []help.FlagGroup {
 			"data", "disk-reserve", "snapshot-bytes", "compatible-with", "site", "allow-nested-data", "idle",
 		}},
 		{Title: "Cluster", Flags: []string{
-			"join", "name", "peer-secret", "rejoin", "linger", "linger-for", "allow-shared-address",
+			"join", "name", "peer-secret", "rejoin", "linger", "linger-for", "allow-shared-address", "allow-forgetting-locks",
 		}},
 		{Title: "TLS", Flags: []string{"tls-cert", "tls-key", "tls-client-ca", "insecure"}},
 		{Title: "OpenID Connect", Flags: []string{

@@ -248,7 +248,8 @@ func TestFewDescriptors(t *testing.T) {
 
 // What a container's health check runs says 0 or 1, and nothing else.
 func TestHealth(t *testing.T) {
-	s := launch(t, nil, "--data", t.TempDir(), "--listen", "0.0.0.0:"+reservedPort(t), "--insecure", "--log-format", "json")
+	s := launch(t, nil, "--data", t.TempDir(), "--listen", "0.0.0.0:"+reservedPort(t), "--insecure",
+		"--allow-forgetting-locks", "--log-format", "json")
 	address := s.addressOf("serving")
 	if code, out, stderr := command(nil, "health", "--listen", address); code != 1 {
 		t.Errorf("when its time is over: exit code %d, %q, %q", code, out, stderr)

@@ -140,7 +140,7 @@ func TestOpenAddressNeedsInsecure(t *testing.T) {
 	}
 	for _, vars := range []map[string]string{
 		{"DLM_SERVER_LISTEN": "localhost:0"},
-		{"DLM_SERVER_LISTEN": "0.0.0.0:0", "DLM_SERVER_INSECURE": "true"},
+		{"DLM_SERVER_LISTEN": "0.0.0.0:0", "DLM_SERVER_INSECURE": "true", "DLM_SERVER_ALLOW_FORGETTING_LOCKS": "true"},
 	} {
 		s := launch(t, vars, "--data", t.TempDir())
 		s.log.waitFor(t, "msg=serving")

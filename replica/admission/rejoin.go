@@ -30,7 +30,7 @@ type Rejoin struct {
 func (r *Rejoin) Decide(began, ended time.Duration, answers []Answer) (*Hello, error) {
 	confirmed := r.leader
 	r.leader = 0
-	target, err := Choose(answers)
+	target, err := findCluster(answers)
 	if err != nil {
 		return nil, err
 	}

@@ -38,6 +38,7 @@ const (
 	named    = "dlm/internal/inventory"
 	jwttext  = "dlm/internal/jwttext"
 	oidc     = "dlm/grpcserver/internal/oidc"
+	founding = "dlm/internal/bootstrap"
 	refusal  = "dlm/internal/refusal"
 	labels   = "dlm/internal/label"
 	deadlock = "dlm/internal/deadlock"
@@ -243,7 +244,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/grpcserver/...", why: "the server's shell runs a replica on a disk behind gRPC; it must not reach past the replica into raft, nor know clients or the simulator",
-		ours:   []string{memberid, api, refusal, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, secrets, slewed, steady, textfile, holdend, deadlock, named, testhook},
+		ours:   []string{memberid, api, refusal, stubs, "dlm/wire", "dlm/replica", "dlm/replica/admission", "dlm/replica/backup", "dlm/replica/relay", "dlm/core", "dlm/wal", "dlm/wal/vfs", "dlm/wal/osfs", "dlm/grpcserver/", certs, founding, secrets, slewed, steady, textfile, holdend, deadlock, named, testhook},
 		theirs: []string{protobuf, raft + "/raftpb", grpc, grpc + "/", "google.golang.org/genproto/googleapis/rpc/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix", "github.com/prometheus/client_golang/"},
 	},
 	{
@@ -256,7 +257,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, deadlock, jwttext, labels, named, reach, refusal, samefile, slewed, steady, testhook, textfile},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, deadlock, founding, jwttext, labels, named, reach, refusal, samefile, slewed, steady, testhook, textfile},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
@@ -321,6 +322,7 @@ var rules = []rule{
 	{pkg: lazy, why: "any package may import it"},
 	{pkg: memnet, why: "it carries bytes, and does not know who sends them"},
 	{pkg: testhook, why: "both the client and dlmtest import it"},
+	{pkg: founding, why: "it has only the constants on which clients and servers agree for a bootstrap"},
 	{pkg: reach, why: "it connects to an address, and does not know what listens there"},
 	{
 		pkg: "dlm/internal/steady", why: "a clock knows nobody who reads it",

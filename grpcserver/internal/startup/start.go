@@ -150,9 +150,9 @@ type Config struct {
 	// Address is what the server advertises. Explicit says that an operator has set it.
 	Address  string
 	Explicit bool
-	// MayBeMember says that the server is set up to have other members, so that an empty directory may be
-	// a lost one. Without this and without Join, an empty directory becomes a cluster at once.
-	MayBeMember bool
+	// AwaitsBootstrap says that an empty directory may be a lost one, whose cluster or whose clients live
+	// on. Without this and without Join, an empty directory becomes a cluster at once.
+	AwaitsBootstrap bool
 	// KnownToOthers says that servers on other machines may have the address, and dial it.
 	KnownToOthers bool
 	// Listening says that the server accepts connections during Open.
