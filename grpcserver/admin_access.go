@@ -41,14 +41,19 @@ func (a *Admin) knowsHost(r *http.Request) bool {
 	})
 }
 
-// notRebound refuses unknown host names on loopback. At other addresses, scrapers use any name.
-func (a *Admin) notRebound(page http.Handler) http.HandlerFunc {
+// forScrapers refuses other machines with Options.LocalMetrics, and unknown host names on loopback. At
+// other addresses, scrapers use any name.
+func (a *Admin) forScrapers(page http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if adminConnOf(r).loopback && !a.knowsHost(r) {
+		switch c := adminConnOf(r); {
+		case c.remote && a.localMetrics:
+			http.Error(w, "the metrics are served only to the server's own machine: start it without --local-metrics, "+
+				"or set monitoring.exposeMetrics in the Helm chart", http.StatusForbidden)
+		case c.loopback && !a.knowsHost(r):
 			refuseHost(w)
-			return
+		default:
+			page.ServeHTTP(w, r)
 		}
-		page.ServeHTTP(w, r)
 	}
 }
 

@@ -1,13 +1,18 @@
 package grpcserver
 
 import (
+	"bufio"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"dlm/internal/memnet"
 	"dlm/test/kit/rig"
 )
 
@@ -97,5 +102,64 @@ func TestAdminAccess(t *testing.T) {
 			}
 		}
 		stop()
+	}
+}
+
+func TestLocalMetrics(t *testing.T) {
+	const own, other = "10.0.0.1", "10.0.0.2"
+	for from, want := range map[string]int{own: http.StatusOK, other: http.StatusForbidden} {
+		l, err := rig.Listen()
+		check(t, err)
+		defer NewAdmin(Options{LocalMetrics: true}).Serve(relabeled{l, from, own}, nil)()
+		for path, want := range map[string]int{"/metrics": want, "/healthz": http.StatusOK, "/readyz": http.StatusServiceUnavailable} {
+			r, err := http.Get("http://" + l.Addr().String() + path)
+			check(t, err)
+			check(t, r.Body.Close())
+			if r.StatusCode != want {
+				t.Errorf("%s from %s: status %d, want %d", path, from, r.StatusCode, want)
+			}
+		}
+	}
+}
+
+func TestIdleConnectionsFailNoProbe(t *testing.T) {
+	const probe = "GET /healthz HTTP/1.1\r\nHost: localhost\r\n"
+	for name, sent := range map[string]string{
+		"silent":         "",
+		"half a request": probe,
+		"kept alive":     probe + "\r\n",
+		"without a body": probe + "Content-Length: 1\r\n\r\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := memnet.Listen(64 << 10)
+				defer time.Sleep(time.Second) // net/http lingers before it closes a connection
+				defer new(Admin).Serve(l, nil)()
+				send := func(text string) net.Conn {
+					c, err := l.Dial(t.Context())
+					check(t, err)
+					t.Cleanup(func() { _ = c.Close() })
+					_, _ = io.WriteString(c, text) // the response tells whether it has arrived
+					synctest.Wait()
+					return c
+				}
+				var open atomic.Int32
+				for range 3 * maxAdminConns {
+					c := send(sent)
+					open.Add(1)
+					go func() {
+						_, _ = io.Copy(io.Discard, c)
+						open.Add(-1)
+					}()
+				}
+				r, err := http.ReadResponse(bufio.NewReader(send(probe+"\r\n")), nil)
+				if err != nil || r.StatusCode != http.StatusOK {
+					t.Errorf("the probe gets %v, %v", r, err)
+				}
+				if others := open.Load(); others != maxAdminConns-1 {
+					t.Errorf("%d other connections are open", others)
+				}
+			})
+		})
 	}
 }

@@ -22,7 +22,7 @@ func flagGroups() []help.FlagGroup {
 		{Title: "OpenID Connect", Flags: []string{
 			"oidc-issuer", "oidc-audience", "oidc-issuer-audience", "oidc-ca", "oidc-token-file",
 		}},
-		{Title: "Monitoring", Flags: []string{"admin", "metrics-prefix", "log-format", "log-level"}},
+		{Title: "Monitoring", Flags: []string{"admin", "local-metrics", "metrics-prefix", "log-format", "log-level"}},
 	}
 }
 
