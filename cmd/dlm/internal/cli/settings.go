@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -38,6 +39,9 @@ func newSources(flags *pflag.FlagSet) sources {
 func readFiles(env map[string]string) (files []config.File) {
 	_, named := env[config.FileVariable]
 	r := config.Reader{Home: homeDirectory(), Required: named, CheckServer: checkServer}
+	if runtime.GOOS == "windows" && !named {
+		r.Unprotected = absolute(config.MachineFile) // \etc\dlm on the current drive
+	}
 	for _, path := range config.Paths(env, r.Home) {
 		files = append(files, r.Read(absolute(path)))
 	}

@@ -73,6 +73,10 @@ type Reader struct {
 	Home        string // replaces ~; empty if the user has no home directory
 	Required    bool   // a missing file is an error
 	CheckServer func(address string) error
+	// Unprotected is the absolute path of a file that any user can create, or empty. Its creator could
+	// direct others' commands, and their tokens, to any server. If it exists it is an error, because
+	// ignoring it could silently select another cluster.
+	Unprotected string
 }
 
 // Read reads the file at an absolute path.
@@ -83,6 +87,10 @@ func (r Reader) Read(path string) File {
 	// Lstat, because a dangling link is a file that somebody meant to be used.
 	if _, err := os.Lstat(path); err != nil && !r.Required {
 		return File{Path: path, Absent: withoutPath(err)}
+	}
+	if path == r.Unprotected {
+		return File{Path: path, Err: fmt.Errorf("%s is not read, because any user can create that directory; "+
+			"move the file to where only you or an administrator can change it, and name it in %s", path, FileVariable)}
 	}
 	data, err := readLimited(path)
 	if err != nil {

@@ -178,3 +178,18 @@ func TestTildeWithoutAHome(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestUnprotectedFileIsRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "clusters.yaml")
+	r := Reader{Unprotected: path}
+	if f := r.Read(path); f.Exists() || f.Err != nil {
+		t.Errorf("while it is absent: %+v", f)
+	}
+	if err := os.WriteFile(path, []byte(sample), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := r.Read(path)
+	if len(f.Clusters) > 0 || f.Err == nil || !strings.Contains(f.Err.Error(), FileVariable) {
+		t.Errorf("got %+v, want an error that names the variable", f)
+	}
+}
