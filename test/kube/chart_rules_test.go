@@ -9,10 +9,9 @@ import (
 func TestBackupMaxAge(t *testing.T) {
 	needHelm(t)
 	for age, want := range map[string]string{
-		"null": ")) > 93600\n",
-		"90m":  ")) > 5400\n",
-		"240h": ")) > 864000\n",
-		"241h": "must be at most 240h",
+		"null": "} > 93600\n",
+		"90m":  "} > 5400\n",
+		"800h": "} > 2880000\n",
 		"2d":   "not match pattern",
 	} {
 		values := monitoring + ",monitoring.prometheusRule.backupMaxAge=" + age

@@ -18,6 +18,7 @@ type backupStory struct {
 	backups        [3][]int
 	restarts       [3][]int // each member was also started long ago
 	newCronJob     bool     // kube-state-metrics reports it as created at hour 0
+	ownSchedule    bool     // backup.enabled is off
 	firesFrom      int      // the first hour of the alert, or 0 if there is none
 }
 
@@ -34,16 +35,20 @@ func TestAlertForScheduledBackups(t *testing.T) {
 	needsPrometheus(t)
 	type members = [3][]int
 	for name, story := range map[string]backupStory{
-		"daily backups stop":     {maxAge: 26, length: 130, backups: members{{1, 25}}, firesFrom: 53},
-		"only one succeeds":      {maxAge: 26, length: 60, backups: members{{1}}, firesFrom: 29},
-		"none succeeds":          {maxAge: 26, length: 60, newCronJob: true, firesFrom: 26},
+		"daily backups stop": {maxAge: 26, length: 130, backups: members{{1, 25}}, firesFrom: 53},
+		"only one succeeds":  {maxAge: 26, length: 60, backups: members{{1}}, firesFrom: 29},
+		"none succeeds":      {maxAge: 26, length: 60, newCronJob: true, firesFrom: 26},
+		"none is scheduled":  {maxAge: 26, length: 60, ownSchedule: true},
+		"an own schedule stops": {
+			maxAge: 3, length: 90, ownSchedule: true, backups: members{{1, 2}}, restarts: members{{4}, {4}, {4}}, firesFrom: 7,
+		},
 		"Prometheus starts late": {maxAge: 26, length: 60, backups: members{{-36}}, firesFrom: 1},
 		"weekly backups stop":    {maxAge: 180, length: 200, backups: members{{1}}, firesFrom: 183},
 		"the members forget the last one": {
-			maxAge: 26, length: 90, backups: members{{1}}, restarts: members{{10}, {10}, {10}}, firesFrom: 36,
+			maxAge: 26, length: 90, backups: members{{1}}, restarts: members{{10}, {10}, {10}}, firesFrom: 29,
 		},
 		"a member keeps restarting": {
-			maxAge: 26, length: 90, backups: members{{1}}, restarts: members{1: every(5, 0, 90)}, firesFrom: 54,
+			maxAge: 26, length: 90, backups: members{{1}}, restarts: members{1: every(5, 0, 90)}, firesFrom: 29,
 		},
 		"rolling restart": {
 			maxAge: 26, length: 90, backups: members{{1, 25}, {-500}, {49, 73}}, restarts: members{{26}, {27}, {28}},
@@ -82,7 +87,7 @@ func (s backupStory) check(t *testing.T, history string) {
 		})
 	}
 	file := writeYAML(t, fields{
-		"rule_files":          []string{chartRules(t, s.maxAge, history)},
+		"rule_files":          []string{s.chartRules(t, history)},
 		"evaluation_interval": "1h",
 		"tests":               []fields{{"interval": "1h", "input_series": s.series(), "promql_expr_test": checks}},
 	})
@@ -127,10 +132,11 @@ func latest(hours []int, now int) int {
 
 // chartRules returns a file with the chart's rules. promtool has no retention, so their ranges are
 // cut to the history instead.
-func chartRules(t *testing.T, maxAge int, history string) string {
+func (s backupStory) chartRules(t *testing.T, history string) string {
 	helm := exec.Command("helm", "template", "dlm", "../../deploy/helm/dlm", "--namespace=locks", "--kube-version=1.34.0",
-		"--show-only=templates/monitoring.yaml", "--set=insecure=true,backup.enabled=true,monitoring.podMonitor.enabled=true",
-		fmt.Sprintf("--set=monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.backupMaxAge=%dh", maxAge))
+		"--show-only=templates/monitoring.yaml", "--set=insecure=true,monitoring.podMonitor.enabled=true",
+		fmt.Sprint("--set=backup.enabled=", !s.ownSchedule),
+		fmt.Sprintf("--set=monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.backupMaxAge=%dh", s.maxAge))
 	out, err := helm.CombinedOutput()
 	_, text, found := strings.Cut(string(out), "kind: PrometheusRule")
 	if err != nil || !found {
