@@ -46,6 +46,10 @@ var procedures = map[action]func(*world, step){
 	actBootstrapCopies: (*world).bootstrapCopies,
 	actAddCopies:       (*world).addCopies,
 
+	actForgetVolume:   (*world).forgetVolume,
+	actBootstrapSpare: (*world).bootstrapSpare,
+	actBootstrapList:  (*world).bootstrapList,
+
 	actRevertAll: (*world).revertAll,
 	actSetClocks: (*world).setClocks,
 
@@ -326,7 +330,7 @@ func (w *world) wipe(s step) {
 		_ = w.tryBootstrap(m, 0)
 	case bootstrapSpare:
 		spare := w.enlist(w.newMachine(w.emptyDir()))
-		w.start(spare, flags{join: joinOne})
+		w.start(spare, flags{join: joinOneAndSelf})
 		w.pause(2 * tick)
 		_ = w.tryBootstrap(spare, 0)
 	case shortDNSCounted:

@@ -133,6 +133,10 @@ func TestDrawnSlips(t *testing.T) {
 	runPlans(t, slipPlanOf, "make wholecluster SLIPS=1", 6, 20)
 }
 
+func TestDrawnMistakes(t *testing.T) {
+	runPlans(t, mistakePlanOf, "make wholecluster FAMILY=Mistakes", len(mistakes), 3*len(mistakes))
+}
+
 func TestDrawnSnapshots(t *testing.T) {
 	testsize.Slow(t)
 	runPlans(t, snapshotPlanOf, "make wholecluster SNAPSHOTS=1", 6, 20)

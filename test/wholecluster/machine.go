@@ -146,6 +146,9 @@ func (w *world) launch(m *machine) {
 
 		MaxConnections: cmp.Or(w.plan.connections, 1<<20), MaxStreams: 1 << 20, OpenFiles: 16, // the defaults depend on the real process's limits
 	}
+	if m.flags.container {
+		o.Advertise, o.PeerSecret = "", nil
+	}
 	if len(w.plan.disks) > 0 {
 		o.OpenFiles = 2 // each may grow by several sectors when it is synced, which a small reserve must cover
 	}

@@ -153,6 +153,8 @@ const (
 type flags struct {
 	join   joinKind
 	rejoin bool
+	// container: it has no --advertise and no peer secret, as after a plain `docker run`.
+	container bool
 }
 
 // joinKind is what --join names. Configuration management keeps the list current for each start.
@@ -164,6 +166,8 @@ const (
 	joinAll     joinKind = "ALL"
 	joinService joinKind = serviceName
 	joinForeign joinKind = "FOREIGN"
+
+	joinOneAndSelf joinKind = "ONE,SELF"
 )
 
 func (f flags) String() string {

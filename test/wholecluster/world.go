@@ -224,6 +224,8 @@ func (w *world) joinTargets(m *machine) []*machine {
 	case joinOne:
 		others := w.others(m)
 		return others[:min(len(others), 1)]
+	case joinOneAndSelf:
+		return []*machine{w.others(m)[0], m}
 	case joinAll, joinService:
 		return w.fleet
 	case joinForeign:
