@@ -92,9 +92,11 @@ $(MACOS): bin/darwin-%:
 ARCH   ?= $(shell $(GO) env GOARCH)
 IMAGE  ?= dlm
 ENGINE ?= docker
+# The chart runs the tag of its own version. A tag in IMAGE replaces both.
+IMAGES  = $(if $(findstring :,$(notdir $(IMAGE))),$(IMAGE),$(IMAGE):$(file <cmd/internal/origin/VERSION) $(IMAGE):latest)
 .PHONY: image imageroot
-image: imageroot ## use: build a container image: IMAGE=dlm ARCH=arm64 ENGINE=docker (or podman, buildah)
-	BUILDAH_FORMAT=docker $(ENGINE) build --platform linux/$(ARCH) --build-context root=bin/imageroot -f deploy/Dockerfile -t '$(IMAGE)' .
+image: imageroot ## use: build a container image, tagged with the version and as latest: IMAGE=dlm ARCH=arm64 ENGINE=docker (or podman, buildah)
+	BUILDAH_FORMAT=docker $(ENGINE) build --platform linux/$(ARCH) --build-context root=bin/imageroot -f deploy/Dockerfile $(IMAGES:%=-t '%') .
 
 imageroot:
 	@$(MAKE) -s static ARCHS='$(ARCH)'
@@ -176,7 +178,7 @@ soak: bin/sim ## simulate: simulate a long range of seeds, recorded in sim/LEDGE
 # A family can also be selected by a switch, such as LEAD=1.
 FAMILIES := FLEETS:Fleets HTTP:HTTP ROTATIONS:Rotations SNAPSHOTS:Snapshots OVERLOADS:Overloads LEAD:Jobs \
 	STARVATION:Starvation FULL:Full HISTORY:History TIGHT:Tight STORAGE:Storage SLIPS:Slips OUTAGES:Outages EXPIRY:Expiry \
-	DOWNLOADS:Downloads PARTITIONS:Partitions
+	DOWNLOADS:Downloads PARTITIONS:Partitions MISTAKES:Mistakes
 switch_of = $(firstword $(subst :, ,$1))
 family_of = $(lastword $(subst :, ,$1))
 SWITCHED  = $(strip $(foreach f,$(FAMILIES),$(if $($(call switch_of,$f)),$(call family_of,$f))))

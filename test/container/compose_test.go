@@ -3,6 +3,7 @@ package container
 import (
 	"crypto/x509"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -117,4 +118,44 @@ func TestCompose(t *testing.T) {
 	if out := e.once("bootstrap"); !strings.Contains(out, "already exists") {
 		t.Errorf("with one volume left, bootstrap printed %q", out)
 	}
+}
+
+// The manual's commands for a single container.
+func TestSingleContainer(t *testing.T) {
+	e := newEngine(t)
+	run := func(flags ...string) *rig.Server {
+		s := e.services["dlm1"]
+		s.Environment, s.Command = nil, flags
+		e.services["dlm1"] = s
+		return e.start("dlm1")
+	}
+	dlm := func(args string) *exec.Cmd {
+		return e.shell("image/bin/dlm --connect-timeout 1m --server " + e.address["dlm1"] + ":50051 " + args)
+	}
+	waitsForBootstrap := func() {
+		t.Helper()
+		for patience := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+			out, err := e.command("dlm1", "/bin/server", "health").CombinedOutput()
+			if strings.Contains(string(out), "run 'dlm members bootstrap' once") {
+				return
+			}
+			if err == nil || time.Now().After(patience) {
+				t.Fatalf("on an empty volume, the health check says %q (%v)", out, err)
+			}
+		}
+	}
+
+	first := run("--insecure")
+	waitsForBootstrap()
+	e.until("dlm1", "/bin/dlm", "members", "bootstrap")
+	e.must(dlm("acquire nightly --ttl 10m").Run())
+
+	first.Kill()
+	e.sh("rm -r volumes/dlm1")
+	recreated := run("--insecure")
+	waitsForBootstrap()
+
+	recreated.Kill()
+	run("--insecure", "--allow-forgetting-locks")
+	e.must(dlm("acquire nightly --wait 0").Run())
 }

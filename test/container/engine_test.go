@@ -69,7 +69,7 @@ func newEngine(t *testing.T) *engine {
 	e.must(err)
 	e.sh(`mount -t tmpfs none /run; mount -t tmpfs none /var/lib
 		BUILDAH_ISOLATION=chroot make -C "$1" image ENGINE="`+buildah+`"
-		cp -a "$(`+buildah+` mount "$(`+buildah+` from --pull-never dlm)")" image`, repository)
+		cp -a "$(`+buildah+` mount "$(`+buildah+` from --pull-never "dlm:$(<"$1/cmd/internal/origin/VERSION")")")" image`, repository)
 	var inspected struct{ Docker struct{ Config *image } }
 	inspected.Docker.Config = &e.image
 	e.must(json.Unmarshal([]byte(e.sh(buildah+" inspect --type image dlm")), &inspected))

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -85,10 +86,41 @@ type volume struct {
 }
 
 // render returns the objects of a release "dlm" in the namespace "locks", by "Kind/name". The name
-// of the bootstrap Job is given without its hash.
+// of a Job is given without its hash.
 func render(t *testing.T, values string, flags ...string) map[string]object {
 	t.Helper()
-	out, err := helm(append([]string{"template", "dlm", chart, "--namespace=locks", "--kube-version=1.34.0", "--set=" + values}, flags...)...)
+	return renderChart(t, chart, values, flags...)
+}
+
+// renderInstall returns the objects that `helm install` creates in an empty namespace. Its copy of the
+// chart takes the failed lookups for those of a reachable cluster.
+func renderInstall(t *testing.T, values string) map[string]object {
+	t.Helper()
+	dir := copyChart(t)
+	helpers := filepath.Join(dir, "templates/_helpers.tpl")
+	text, err := os.ReadFile(helpers)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text = bytes.ReplaceAll(text, []byte(`(lookup "v1" "ConfigMap" "default" "kube-root-ca.crt")`), []byte("true"))
+	if err := os.WriteFile(helpers, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return renderChart(t, dir, values)
+}
+
+func copyChart(t *testing.T) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "dlm")
+	if err := os.CopyFS(dir, os.DirFS(chart)); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func renderChart(t *testing.T, dir, values string, flags ...string) map[string]object {
+	t.Helper()
+	out, err := helm(append([]string{"template", "dlm", dir, "--namespace=locks", "--kube-version=1.34.0", "--set=" + values}, flags...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,22 +160,20 @@ func TestLint(t *testing.T) {
 
 func TestObjects(t *testing.T) {
 	needHelm(t)
-	const job, secret = "Job/dlm-bootstrap", "Secret/dlm-peer"
-	const account, role, binding = "ServiceAccount/dlm-bootstrap", "Role/dlm", "RoleBinding/dlm"
+	const secret = "Secret/dlm-peer"
 	always := []string{"StatefulSet/dlm", "Service/dlm", "Service/dlm-peers", "PodDisruptionBudget/dlm"}
 	for _, c := range []struct {
 		values      string
 		flags, want []string
 	}{
-		{"", nil, []string{job, secret, account, role, binding}},
-		{"", []string{"--is-upgrade"}, []string{job, secret, account, role, binding, "Job/dlm-shrink"}},
-		{"replicas=1", nil, []string{job, secret, account, role, binding}},
-		{withBackups, nil, []string{job, secret, account, role, binding, backupJob, "PersistentVolumeClaim/dlm-backups"}},
-		{"rbac.create=false", nil, []string{job, secret}},
-		{"bootstrap.enabled=false,peerSecret.existingSecret=mine", nil, nil},
-		{"offline=dlm-1", nil, []string{secret, account, role, binding, "Pod/dlm-1-offline", "ConfigMap/dlm-created"}},
+		{"", nil, []string{secret}},
+		{"", []string{"--is-upgrade"}, []string{secret, "Job/dlm-shrink"}},
+		{"replicas=1", nil, []string{secret}},
+		{withBackups, nil, []string{secret, backupJob, "PersistentVolumeClaim/dlm-backups"}},
+		{"peerSecret.existingSecret=mine", nil, nil},
+		{"offline=dlm-1", nil, []string{secret, "Pod/dlm-1-offline", "ConfigMap/dlm-created"}},
 		{everything, nil, []string{
-			job, secret, account, role, binding, "NetworkPolicy/dlm", "PodMonitor/dlm", "PrometheusRule/dlm", "ConfigMap/dlm-dashboard",
+			secret, "NetworkPolicy/dlm", "PodMonitor/dlm", "PrometheusRule/dlm", "ConfigMap/dlm-dashboard",
 			"ValidatingAdmissionPolicy/dlm.locks.scale-guard", "ValidatingAdmissionPolicyBinding/dlm.locks.scale-guard",
 		}},
 	} {
@@ -164,6 +194,77 @@ func TestObjects(t *testing.T) {
 		slices.Sort(got)
 		if want := slices.Sorted(slices.Values(slices.Concat(always, c.want))); !slices.Equal(got, want) {
 			t.Errorf("%q %s:\ngot  %s\nwant %s", c.values, c.flags, got, want)
+		}
+	}
+}
+
+// TestObjects shows that a render without a cluster has none of these.
+func TestInstallBootstraps(t *testing.T) {
+	needHelm(t)
+	const job = "Job/dlm-bootstrap"
+	rbac := []string{"Role/dlm", "RoleBinding/dlm", "ServiceAccount/dlm-bootstrap"}
+	all := append([]string{job}, rbac...)
+	for values, want := range map[string][]string{
+		"":                        all,
+		"rbac.create=false":       {job},
+		"offline=dlm-1":           rbac,
+		"bootstrap.enabled=false": nil,
+	} {
+		objects := renderInstall(t, values)
+		for _, name := range all {
+			if _, has := objects[name]; has != slices.Contains(want, name) {
+				t.Errorf("%q: has %s: %t", values, name, has)
+			}
+		}
+	}
+}
+
+func serverEnv(t *testing.T, objects map[string]object) map[string]string {
+	t.Helper()
+	env := map[string]string{}
+	for _, v := range decode[pod](t, objects["StatefulSet/dlm"].Spec.Template).Spec.Containers[0].Env {
+		env[v.Name] = v.Value
+	}
+	return env
+}
+
+func TestMetricsLeaveThePodOnlyOnRequest(t *testing.T) {
+	needHelm(t)
+	const scraper = "networkPolicy.monitoring[0].podSelector.matchLabels.app=prometheus"
+	for values, exposed := range map[string]bool{
+		"":                                      false,
+		withTLS:                                 false,
+		"networkPolicy.enabled=true":            false,
+		scraper:                                 false, // no policy would keep the others out
+		"networkPolicy.enabled=true," + scraper: true,
+		"monitoring.podMonitor.enabled=true":    true,
+		"monitoring.exposeMetrics=true":         true,
+	} {
+		if local := serverEnv(t, render(t, values))["DLM_SERVER_LOCAL_METRICS"] == "true"; local == exposed {
+			t.Errorf("%q: the metrics are local: %t", values, local)
+		}
+	}
+}
+
+func TestImage(t *testing.T) {
+	needHelm(t)
+	version, err := os.ReadFile("../../cmd/internal/origin/VERSION")
+	if err != nil {
+		t.Fatal(err)
+	}
+	digest := "sha256:" + strings.Repeat("0", 64)
+	for values, want := range map[string]string{
+		"":                       "dlm:" + strings.TrimSpace(string(version)),
+		"image.tag=mine":         "dlm:mine",
+		"image.digest=" + digest: "dlm@" + digest,
+	} {
+		for name, o := range renderInstall(t, withBackups+","+values) {
+			if o.Spec.Template.IsZero() {
+				continue
+			}
+			if got := decode[pod](t, o.Spec.Template).Spec.Containers[0].Image; got != want {
+				t.Errorf("%q: %s runs %s, want %s", values, name, got, want)
+			}
 		}
 	}
 }
@@ -196,6 +297,7 @@ func TestMistakesAreRefused(t *testing.T) {
 		"offline=other-0":                        "must name a pod",
 		"extraArgs={--join=}":                    "sets that flag itself",
 		"extraArgs={--insecure}":                 "sets that flag itself",
+		"extraArgs={--operator=me}":              "sets that flag itself",
 		"fullnameOverride=Locks":                 "must start with a letter",
 		"monitoring.prometheusRule.enabled=true": "needs monitoring.podMonitor",
 	} {

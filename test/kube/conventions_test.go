@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"maps"
 	"reflect"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ type pod struct {
 		MountsToken        *bool          `yaml:"automountServiceAccountToken"`
 		SecurityContext    map[string]any `yaml:"securityContext"`
 		Containers         []struct {
+			Image         string
 			Command, Args []string
 			Env           []struct{ Name, Value string }
 		}
@@ -25,8 +27,8 @@ type pod struct {
 
 func TestAllPodsTakeTheSettings(t *testing.T) {
 	needHelm(t)
-	objects := render(t, everything+",platformAssignsIDs=true,"+withBackups, "--is-upgrade")
-	for _, name := range []string{"StatefulSet/dlm", "Job/dlm-bootstrap", "Job/dlm-shrink", backupJob} {
+	objects := renderInstall(t, everything+",platformAssignsIDs=true,"+withBackups)
+	for _, name := range []string{"StatefulSet/dlm", "Job/dlm-bootstrap", "Job/dlm-rollback", backupJob} {
 		p := decode[pod](t, objects[name].Spec.Template)
 		if p.Metadata.Labels["a"] != "b" || p.Metadata.Annotations["a"] != "b" {
 			t.Errorf("%s has the metadata %v", name, p.Metadata)
@@ -51,7 +53,7 @@ func TestOnlyTheBootstrapJobHasAToken(t *testing.T) {
 		"serviceAccount.name=locks": {"dlm-bootstrap", "locks"},
 		"serviceAccount.name=locks,rbac.create=false": {"locks", "locks"},
 	} {
-		objects := render(t, values, "--is-upgrade")
+		objects := renderInstall(t, values)
 		check := func(name, account string, token bool) {
 			spec := decode[pod](t, objects[name].Spec.Template).Spec
 			if spec.ServiceAccountName != account {
@@ -62,14 +64,17 @@ func TestOnlyTheBootstrapJobHasAToken(t *testing.T) {
 			}
 		}
 		check("Job/dlm-bootstrap", accounts.bootstrap, true)
-		check("Job/dlm-shrink", accounts.others, false)
+		check("Job/dlm-rollback", accounts.others, false)
 		check("StatefulSet/dlm", accounts.others, false)
 	}
 }
 
 func TestFullnameOverride(t *testing.T) {
 	needHelm(t)
-	for name, o := range render(t, everything+",fullnameOverride=mutex", "--is-upgrade") {
+	const values = everything + ",fullnameOverride=mutex"
+	objects := render(t, values, "--is-upgrade")
+	maps.Copy(objects, renderInstall(t, values))
+	for name, o := range objects {
 		if !strings.HasPrefix(o.Metadata.Name, "mutex") {
 			t.Errorf("%s ignores fullnameOverride", name)
 		}
@@ -96,7 +101,7 @@ func TestNetworkPolicy(t *testing.T) {
 	}
 }
 
-// Argo CD and `kubectl apply` render again and again, and cannot change a Job's template.
+// Argo CD and `kubectl apply` render again and again.
 func TestRendersWithoutLookup(t *testing.T) {
 	needHelm(t)
 	const own = "peerSecret.existingSecret=mine"
@@ -104,8 +109,13 @@ func TestRendersWithoutLookup(t *testing.T) {
 	if !reflect.DeepEqual(first, second) {
 		t.Error("two renders differ")
 	}
-	job := first["Job/dlm-bootstrap"].Metadata.Name
-	if job == render(t, own+",image.tag=other")["Job/dlm-bootstrap"].Metadata.Name {
+}
+
+// An upgrade after a failed installation cannot change the Job's template.
+func TestBootstrapJobIsNamedByItsTemplate(t *testing.T) {
+	needHelm(t)
+	job := renderInstall(t, "")["Job/dlm-bootstrap"].Metadata.Name
+	if job == renderInstall(t, "image.tag=other")["Job/dlm-bootstrap"].Metadata.Name {
 		t.Errorf("the Job %s keeps its name with another image", job)
 	}
 }

@@ -61,6 +61,20 @@ fills in the namespace, so a copy of the pod in another namespace does not reach
 {{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "dlm.name" .) | toJson }}
 {{- end -}}
 
+{{/*
+Not empty if the chart may create a cluster. A render without a cluster is applied again after the loss
+of its namespace, and so of the record.
+*/}}
+{{- define "dlm.bootstraps" -}}
+{{- if and .Values.bootstrap.enabled (not (include "dlm.withoutCluster" .)) }}true{{ end -}}
+{{- end -}}
+
+{{/* Not empty if the values ask for metrics beyond the servers' own pods. */}}
+{{- define "dlm.exposesMetrics" -}}
+{{- $admitsScrapers := and (.Values.networkPolicy).enabled (.Values.networkPolicy).monitoring -}}
+{{- if or .Values.monitoring.exposeMetrics .Values.monitoring.podMonitor.enabled $admitsScrapers }}true{{ end -}}
+{{- end -}}
+
 {{- define "dlm.createsAccount" -}}
 {{- if ne (toString (.Values.rbac).create) "false" }}true{{ end -}}
 {{- end -}}
@@ -121,7 +135,7 @@ securityContext: {{- toYaml $context | nindent 2 }}
 {{/* What all containers have in common. */}}
 {{- define "dlm.container" -}}
 {{- with .Values.image -}}
-image: {{ ternary (printf "%s:%s" .repository .tag) (printf "%s@%s" .repository .digest) (empty .digest) | quote }}
+image: {{ ternary (printf "%s:%s" .repository (.tag | default $.Chart.AppVersion)) (printf "%s@%s" .repository .digest) (empty .digest) | quote }}
 imagePullPolicy: {{ .pullPolicy }}
 {{- end }}
 terminationMessagePolicy: FallbackToLogsOnError
