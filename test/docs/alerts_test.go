@@ -15,8 +15,8 @@ func TestAlerts(t *testing.T) {
 		Groups []struct {
 			Name  string
 			Rules []struct {
-				Alert, Expr, For    string
-				Labels, Annotations map[string]string
+				Alert, Record, Expr, For string
+				Labels, Annotations      map[string]string
 			}
 		}
 	}
@@ -31,7 +31,8 @@ func TestAlerts(t *testing.T) {
 		for _, r := range g.Rules {
 			alerts++
 			names := regexp.MustCompile(`\bdlm_[a-z_]+`).FindAllString(r.Expr, -1)
-			if r.Alert == "" || r.Annotations["summary"] == "" || len(names) == 0 {
+			described := r.Record != "" || r.Alert != "" && r.Annotations["summary"] != ""
+			if !described || len(names) == 0 {
 				t.Errorf("%+v lacks a name, a summary or a metric", r)
 			}
 			for _, name := range names {
