@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
 )
 
 // jumping is a clock that goes on while the process is stopped.
@@ -98,6 +100,40 @@ func TestHeldAfterAShorterLimit(t *testing.T) {
 		}
 		f.setSlow(0)
 		<-done
+	})
+}
+
+// A cluster that was rolled back has forgotten the extension of a limit. After a pause, Held is asked
+// before any timer has fired.
+func TestHeldAfterAForgottenRenew(t *testing.T) {
+	bubble(t, func(t *testing.T, f *fakeCluster) {
+		var jump atomic.Int64
+		c := f.client(jumping(f, &jump))
+		defer c.Close()
+		l := lock(t, open(t, c, WithTTL(time.Minute)), "l", HoldLimit(10*time.Second))
+		first := f.lock("l").GetHolders()[0].GetHoldDeadline()
+		if err := l.Renew(t.Context(), time.Hour); err != nil || !l.Held() {
+			t.Fatalf("renewed with %v, held %t", err, l.Held())
+		}
+		f.mu.Lock()
+		f.edit = func(fr *dlmv1.ServerFrame) {
+			for _, a := range fr.GetAnswers() {
+				for _, h := range a.GetHolds() {
+					h.HoldDeadline = first
+				}
+			}
+		}
+		f.mu.Unlock()
+		time.Sleep(time.Second) // the client ignores a listing that has the stamp of its last answer
+		f.cut(true)
+		lock(t, l.Session(), "after the reattach")
+		if !l.Held() {
+			t.Fatal("lost within the first limit")
+		}
+		jump.Store(int64(10 * time.Second))
+		if l.Held() {
+			t.Error("held beyond the limit that the cluster has")
+		}
 	})
 }
 

@@ -1,9 +1,5 @@
 package engine
 
-// DriftPPM returns the cluster's drift bound. When it rises, every LeaseEnd that was reported earlier
-// is too late.
-func (e *Engine) DriftPPM() uint64 { return e.driftPPM }
-
 // changeDrift applies the drift bound of a hello, also to the running leases.
 func (e *Engine) changeDrift(ppm uint64) {
 	if ppm == e.driftPPM {
@@ -11,6 +7,7 @@ func (e *Engine) changeDrift(ppm uint64) {
 	}
 	rise := ppm - min(ppm, e.driftPPM)
 	e.driftPPM = ppm
+	e.leaseCorrections++
 	// On a slow clock the best sample may be hours old, and the rise would apply to all that time.
 	if e.lastSample.betterThan(e.sample, ppm) {
 		e.sample = e.lastSample

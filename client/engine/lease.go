@@ -68,3 +68,7 @@ func localDuration(nanos, ppm uint64) time.Duration {
 	q, _ := bits.Div64(hi, lo, 1e6+ppm)
 	return time.Duration(q)
 }
+
+// LeaseCorrections counts the changes of the drift bound, and the hold limits that a rollback has
+// shortened. When it grows, every LeaseEnd that was reported earlier may be too late.
+func (e *Engine) LeaseCorrections() int { return e.leaseCorrections }

@@ -81,6 +81,10 @@ func (c *limitCheck) readAfter(last *dlmv1.Hold) {
 // lowerDeadline takes the cluster's deadline as of a log index, if that is the earlier one.
 func (h *hold) lowerDeadline(deadline, index uint64) {
 	h.index = min(h.index, index-1) // so that the next Renew counts in a shorter log
+	before := h.deadline
 	h.updateDeadline(deadline, h.index)
+	if h.deadline != before {
+		h.s.e.leaseCorrections++
+	}
 	h.armLimit(h.s.e)
 }
