@@ -60,6 +60,38 @@ func TestSecondClusterAppears(t *testing.T) {
 	}
 }
 
+// The new cluster's log has passed the saved position, and its lock was taken before that.
+func TestWatchListsAllInAnotherCluster(t *testing.T) {
+	first := func(c *client.Client, after uint64) client.News {
+		for news, err := range c.Watch(minute(t), "", after) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			return news
+		}
+		panic("the watch has ended without an error")
+	}
+	start := func() *client.Client {
+		l := listen(t, "tcp", "127.0.0.1:0")
+		serveOn(t, l, grpcserver.Options{})
+		return dial(t, l.Addr().String())
+	}
+	old, next := start(), start()
+	first(next, 0) // a server keeps history only once it is watched
+	if _, err := next.Lock(minute(t), "early"); err != nil {
+		t.Fatal(err)
+	}
+	for range 5 {
+		lockOnce(t, old)
+	}
+	for range 10 {
+		lockOnce(t, next)
+	}
+	if news := first(next, first(old, 0).Position); !news.All || len(news.Locks) != 1 {
+		t.Errorf("got %+v, want a complete listing with one lock", news)
+	}
+}
+
 // The new cluster's log has passed the observer's position, and the lock has not changed in it.
 func TestObserverStartsOverInAnotherCluster(t *testing.T) {
 	for _, waiting := range []bool{true, false} { // whether a read is pending when the cluster changes
