@@ -2,10 +2,14 @@ package client
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
 	"slices"
+	"strings"
+
+	"dlm/internal/jobtoken"
 )
 
 const defaultServer = "127.0.0.1:50051"
@@ -21,6 +25,9 @@ const defaultServer = "127.0.0.1:50051"
 // Options win over variables. [WithServers] replaces DLM_SERVER, and [WithTLS] or [WithTLSConfig]
 // replaces all three variables for TLS. With a certificate or a token among the options, the client
 // takes neither from the variables.
+//
+// A token that a job has inherited from dlm goes only to the inherited addresses, or to servers that
+// the inherited CA file verifies. Otherwise the client connects without it, and a denial says so.
 func DialEnv(opts ...Option) (*Client, error) {
 	return Dial("", append(slices.Clip(opts), (*options).fillFromEnv)...)
 }
@@ -63,7 +70,12 @@ func (o *options) fillFromEnv() {
 	if needsTLS && !o.choseTLS {
 		o.applyFrom("DLM_CA, DLM_CERT and DLM_KEY", WithTLS(c.ca, c.cert, c.key))
 	}
-	if c.tokenFile != "" {
+	if c.tokenFile == "" {
+		return
+	}
+	origin, inherited := jobtoken.Find(os.Getenv)
+	o.withholdsToken = inherited && !origin.Admits(strings.Join(o.addrs, ","), o.caFile)
+	if !o.withholdsToken {
 		o.applyFrom("DLM_TOKEN_FILE", WithTokenFile(c.tokenFile))
 	}
 }
@@ -77,4 +89,13 @@ func (o *options) applyFrom(source string, opt Option) {
 	if o.err != nil {
 		o.err = fmt.Errorf("%w (check %s)", o.err, source)
 	}
+}
+
+// explainDenial adds to a denial that the client has not presented its job's token.
+func (c *Client) explainDenial(err error) error {
+	denied := errors.Is(err, ErrDenied) || errors.Is(err, ErrUnauthenticated)
+	if !denied || !c.withholdsToken {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, jobtoken.Withheld("WithTokenFile"))
 }

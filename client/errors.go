@@ -110,7 +110,7 @@ func (c *Client) callError(ctx context.Context, what fmt.Stringer, err error) er
 	case errors.Is(err, engine.ErrDeadline):
 		err = fmt.Errorf("%w: %w", awaitDeadline(ctx), err)
 	case !errors.Is(err, engine.ErrWaitUnanswered):
-		return fmt.Errorf("client: %s: %w", what, err)
+		return fmt.Errorf("client: %s: %w", what, c.explainDenial(err))
 	}
 	switch why := c.connErr.Load(); {
 	case why == nil:

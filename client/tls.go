@@ -34,7 +34,7 @@ type security struct {
 // An address of the form https://HOST[:PORT] implies WithTLS("", "", ""), for all servers.
 func WithTLS(ca, cert, key string) Option {
 	return func(o *options) {
-		o.choseTLS, o.hasCert = true, cert != ""
+		o.choseTLS, o.hasCert, o.caFile = true, cert != "", ca
 		store, err := certs.Open(certs.Files{CA: ca, Cert: cert, Key: key}, func(err error) {
 			if err != nil {
 				o.log.Warn("dlm: cannot reload the TLS certificates; still using the previous ones, and retrying",
@@ -55,7 +55,7 @@ func WithTLS(ca, cert, key string) Option {
 // a copy of it, with ServerName filled in if that is empty. A nil config disables TLS.
 func WithTLSConfig(config *tls.Config) Option {
 	return func(o *options) {
-		o.choseTLS, o.hasCert = true, false
+		o.choseTLS, o.hasCert, o.caFile = true, false, ""
 		if config == nil {
 			o.security.tlsConfig = nil
 			return

@@ -36,6 +36,7 @@ const (
 	holdend  = "dlm/internal/holdend"
 	acl      = "dlm/internal/acl"
 	named    = "dlm/internal/inventory"
+	jobtoken = "dlm/internal/jobtoken"
 	jwttext  = "dlm/internal/jwttext"
 	oidc     = "dlm/grpcserver/internal/oidc"
 	founding = "dlm/internal/bootstrap"
@@ -257,7 +258,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/client/...", why: "applications import the client: it must not bring the server along",
-		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, deadlock, founding, jwttext, labels, named, reach, refusal, samefile, slewed, steady, testhook, textfile},
+		ours:   []string{api, stubs, "dlm/wire", "dlm/client/", acl, certs, deadlock, founding, jobtoken, jwttext, labels, named, reach, refusal, samefile, slewed, steady, testhook, textfile},
 		theirs: []string{protobuf, grpc, grpc + "/", "golang.org/x/sync/errgroup", "golang.org/x/sys/unix"},
 	},
 	{
@@ -304,6 +305,7 @@ var rules = []rule{
 		pkg: refusal, why: "the server and the client encode a refusal's mark alike",
 		theirs: []string{grpc + "/", "google.golang.org/genproto/googleapis/rpc/errdetails"},
 	},
+	{pkg: jobtoken, why: "the client and a nested dlm give an inherited token to the same servers", ours: []string{reach}},
 	{pkg: memberid, why: "every program and message writes a member ID alike", pure: true},
 	{pkg: holdend, why: "the command line and the HTTP API describe the end of a hold in the same words"},
 	{pkg: whole, why: "it names a file, and does not know what is in it", theirs: []string{"golang.org/x/sys/unix"}},
@@ -407,7 +409,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/dlm/internal/config", why: "it reads and merges settings, and knows no subcommands or connections",
-		ours: []string{"dlm/cmd/dlm/internal/yamlfile"}, theirs: []string{"go.yaml.in/yaml/v3"},
+		ours: []string{"dlm/cmd/dlm/internal/yamlfile", jobtoken}, theirs: []string{"go.yaml.in/yaml/v3"},
 	},
 	{
 		pkg: "dlm/cmd/dlm/internal/poolfile", why: "it reads and writes inventories, and knows no subcommands",
@@ -440,7 +442,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{memberid, api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, deadlock, jwttext, labels, named, reach, refusal, samefile, secrets, slewed, steady, textfile, whole, holdend},
+		ours:   []string{memberid, api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, deadlock, jobtoken, jwttext, labels, named, reach, refusal, samefile, secrets, slewed, steady, textfile, whole, holdend},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{

@@ -121,10 +121,16 @@ func (g *Globals) environment() []config.Variable {
 // reaches the same servers with the same credentials.
 func (g *Globals) ConnectionVariables() []config.Variable {
 	all := g.environment()
-	if !g.UsesCluster() { // the exported flags become the caller's own variables
+	if !g.needsRecord() { // the exported flags become the caller's own variables
 		all[slices.IndexFunc(all, config.Variable.IsRecord)].Value = ""
 	}
 	return slices.DeleteFunc(all, func(v config.Variable) bool { return !g.mustExport(v) })
+}
+
+// needsRecord reports whether the next command must know the origin of the credentials, so that they do not
+// follow it to other servers.
+func (g *Globals) needsRecord() bool {
+	return g.UsesCluster() || g.settings.Values[config.TokenFile].Text != ""
 }
 
 // mustExport leaves out the caller's own variables, unless they complete a cluster. The output of
@@ -138,7 +144,7 @@ func (g *Globals) mustExport(v config.Variable) bool {
 	if v.Value == "" {
 		return g.sources.env[v.Name] != ""
 	}
-	return g.UsesCluster()
+	return g.UsesCluster() || v.IsRecord()
 }
 
 // ClusterVariables returns the changes to the caller's environment that replace its addresses and

@@ -7,6 +7,7 @@ import (
 	"dlm/cmd/dlm/internal/config"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/internal/human"
+	"dlm/internal/jobtoken"
 )
 
 // Setting is a connection setting as printed.
@@ -48,13 +49,15 @@ func withoutLine(source string) string {
 }
 
 // SettingsNote says where the settings came from, after a failure that they may have caused. It is
-// empty for a user without configuration files.
+// empty for a user without configuration files, unless a token was withheld.
 func (g *Globals) SettingsNote(code int) string {
 	if code != exit.Unreachable && code != exit.Refused || g.settings.Values == nil {
 		return ""
 	}
 	note := "Settings: " + DescribeSettings(g.Settings()) + "."
 	switch {
+	case g.settings.TokenWithheld && code == exit.Refused:
+		return note + " Note that " + jobtoken.Withheld("--token-file") + "."
 	case g.UsesCluster():
 		return note
 	case g.settings.Withheld:

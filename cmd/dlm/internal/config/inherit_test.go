@@ -71,6 +71,14 @@ func TestSettingsInsideAJob(t *testing.T) {
 		"TOKEN_FILE=/own > > SERVER=x:1":     "x:1 /own",
 		"TOKEN_FILE=/own > CLUSTER=dev":      "dev d:1 /own",
 		"TOKEN_FILE=/own > --cluster=prod":   "p:1 /own",
+		// An inherited token stays with its addresses or its CA.
+		"--server=x:1,y:1 --token-file=/x > --server=y:1":                   "y:1 /x",
+		"--server=x:1 --token-file=/x > --server=y:1":                       "y:1",
+		"--server=x:1 --token-file=/x > > SERVER=y:1 >":                     "y:1",
+		"--server=x:1 --token-file=/x > --server=y:1 --token-file=/x":       "y:1 /x",
+		"--server=x:1 --ca=/a --token-file=/x > --server=y:1":               "y:1 /a /x",
+		"--server=x:1 --ca=/a --token-file=/x > --server=y:1 --ca=/b":       "y:1 /b",
+		"--server=x:1 --ca=/a --cert=/c --token-file=/x > SERVER=y:1 CA=/b": "y:1 /b /c",
 		// A flag overrules them.
 		"CLUSTER=prod --cluster=dev":               "d:1",
 		"CLUSTER=prod --server=x:1":                "x:1",

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"dlm/internal/jobtoken"
 )
 
 // DefaultServer is the address if nothing else names one, and DefaultSource is then its source.
@@ -29,6 +31,8 @@ type Settings struct {
 	Values Values
 	// Withheld is set if a cluster was chosen or inherited, but does not list the address.
 	Withheld bool
+	// TokenWithheld is set if the job has inherited a token that these servers must not get.
+	TokenWithheld bool
 	// listed is the applied cluster's list of addresses, of which Server may be a part.
 	listed string
 	// What Environment passes on besides:
@@ -44,6 +48,7 @@ func Merge(in Input) (Settings, error) {
 	flags, vars := given(in)
 	h := parseInheritance(in.Env[inheritedVariable])
 	h.dropReplacedToken(flags, vars)
+	hasToken := vars.has(TokenFile)
 	own := maps.Clone(vars)
 	maps.DeleteFunc(own, func(k Key, _ Value) bool { return k != Name && h.setByDLM(vars, k) })
 	chosen, err := h.newChoice(in, flags, vars)
@@ -73,9 +78,20 @@ func Merge(in Input) (Settings, error) {
 		return Settings{}, err
 	}
 	s := combine(flags, vars, cluster, outer)
+	if hasToken && s.leavesOriginOfToken(in) {
+		delete(vars, TokenFile)
+		s = combine(flags, vars, cluster, outer) // a named cluster may have its own
+		s.TokenWithheld = !s.Values.has(TokenFile)
+	}
 	s.file = in.Env[FileVariable]
 	s.keepOwn(own, flags, cluster)
 	return s, nil
+}
+
+// leavesOriginOfToken reports whether the job has inherited a token that these servers must not get.
+func (s Settings) leavesOriginOfToken(in Input) bool {
+	origin, inherited := jobtoken.Find(func(name string) string { return in.Env[name] })
+	return inherited && !origin.Admits(s.Values[Server].Text, s.Values[CA].Text)
 }
 
 // takesOwnCredentials reports whether a nested command leaves the inherited cluster, and takes along the
