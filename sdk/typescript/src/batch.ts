@@ -41,6 +41,7 @@ export interface Result {
   status: number;
   reason?: string;
   message?: string;
+  expired?: boolean;
   token?: string;
   slots?: number[];
   named_slots?: Slot[];
@@ -66,8 +67,8 @@ interface Polled {
   results: { session: string; sequence: string; result: Result }[];
 }
 
-export function errorOf({ status, message = "", reason = "" }: Result): DlmError {
-  return fromResponse(status, message, reason);
+export function errorOf({ status, message = "", reason = "", expired }: Result): DlmError {
+  return fromResponse(status, message, reason, expired);
 }
 
 /** The numbered requests of one session. */

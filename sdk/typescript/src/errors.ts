@@ -69,11 +69,21 @@ const byStatus: Record<number, typeof DlmError> = {
   507: LimitExceededError,
 };
 
-/** Returns the error for a server's error response. */
-export function fromResponse(status: number, message: string, reason: string): DlmError {
+const EXPIRED_IN_0_12 = /the token of ".*" (may have )?expired|no open session uses it/;
+const expiries = new WeakSet<DlmError>();
+
+/** Returns the error for a server's error response. A server of 0.12 does not send `expired`. */
+export function fromResponse(status: number, message: string, reason: string, expired?: boolean): DlmError {
   if (reason === "not_found") return new NotFoundError(message, reason);
   const Kind = byStatus[status] ?? (status >= 400 && status < 500 ? InvalidArgumentError : DlmError);
-  return new Kind(message, reason);
+  const error = new Kind(message, reason);
+  if (status === 403 && (expired ?? EXPIRED_IN_0_12.test(message))) expiries.add(error);
+  return error;
+}
+
+/** Reports whether an error is a denial that a new token would cure. */
+export function isExpiry(error: DlmError): boolean {
+  return expiries.has(error);
 }
 
 export function hasReason(error: unknown, ...reasons: string[]): error is DlmError {

@@ -5,6 +5,11 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import { InvalidArgumentError } from "./errors.js";
 import type { ClientOptions } from "./options.js";
 
+export const WITHHELD =
+  "the inherited access token was withheld, because the client uses neither the inherited addresses " +
+  "nor the inherited CA; to send it, name its file with tokenFile";
+
+const DEFAULT_SERVER = "127.0.0.1:50051";
 const FILE_LIMIT = 1 << 20;
 const JWT_LIMIT = 8 << 10;
 const JWT = /^e[wy][\w-]*\.[\w-]*\.[\w-]*$/;
@@ -30,6 +35,8 @@ export interface Settings {
   addresses: Address[];
   tls?: () => SecureContext;
   token?: () => string;
+  /** Whether the job has a token that these servers must not get. */
+  withholdsToken: boolean;
 }
 
 export function parseAddress(text: string): Address {
@@ -151,16 +158,51 @@ function withoutOverruled(inherited: Credentials, own: Credentials, hasToken: bo
   return inherited;
 }
 
+/** Returns the addresses that the dlm command has used, and the others of its named cluster. */
+function inheritedAddresses(): string[] {
+  const lists = ["address", "server"].flatMap((field) => wrapperSettings().getAll(field));
+  return (lists.join() || (env("DLM_SERVER") ?? DEFAULT_SERVER)).split(",").flatMap((text) => {
+    try {
+      return parseAddress(text.trim()).text;
+    } catch {
+      return [];
+    }
+  });
+}
+
+function isInheritedCa(ca: string): boolean {
+  const listed = wrapperSettings();
+  const inherited = listed.size > 0 ? listed.get("ca") : env("DLM_CA");
+  if (!inherited) return false;
+  if (ca === inherited) return true;
+  try {
+    const [one, other] = [statSync(ca), statSync(inherited)]; // a pipe can be read only once
+    return one.isFile() && other.isFile() && one.size === other.size && readFileSync(ca).equals(readFileSync(inherited));
+  } catch {
+    return false;
+  }
+}
+
+/** Any other server could use the token on the job's cluster. `ca` is the file that verifies them. */
+function maySendInheritedToken(addresses: Address[], ca?: string): boolean {
+  if (wrapperSettings().has("own", "token-file")) return true; // the user's variable works as it does outside the job
+  const inherited = inheritedAddresses();
+  return addresses.every(({ text }) => inherited.includes(text)) || (ca !== undefined && isInheritedCa(ca));
+}
+
 export function settingsOf(options: ClientOptions): Settings {
-  const servers = options.servers ?? env("DLM_SERVER") ?? "127.0.0.1:50051";
+  const servers = options.servers ?? env("DLM_SERVER") ?? DEFAULT_SERVER;
   const texts = (typeof servers === "string" ? servers.split(",") : servers).map((text) => text.trim());
-  const settings: Settings = { addresses: [...new Set(texts)].filter(Boolean).map(parseAddress) };
+  const settings: Settings = { addresses: [...new Set(texts)].filter(Boolean).map(parseAddress), withholdsToken: false };
   if (settings.addresses.length === 0) throw new InvalidArgumentError("the list of servers is empty");
 
   const { own, inherited: passedOn } = credentialsOf(options);
   const forAnotherCluster = (passedOn.ca ?? passedOn.cert) && settings.addresses.every(({ scheme }) => scheme === "http");
   const inherited = forAnotherCluster ? {} : passedOn;
   const { ca, cert, key, tokenFile } = { ...withoutOverruled(inherited, own, options.token !== undefined), ...own };
+  if (passedOn.tokenFile && options.token === undefined && !own.cert) {
+    settings.withholdsToken = !tokenFile || !maySendInheritedToken(settings.addresses, ca);
+  }
   if (key && !cert) throw new InvalidArgumentError("a key (DLM_KEY) needs its certificate (DLM_CERT)");
   if (ca || cert || inherited.cert || settings.addresses.some((address) => address.scheme === "https")) {
     const files = [ca, cert, key].filter((path) => path !== undefined);
@@ -171,7 +213,7 @@ export function settingsOf(options: ClientOptions): Settings {
   if (options.token !== undefined) {
     const token = checkedToken(options.token, "token");
     settings.token = () => token;
-  } else if (tokenFile) {
+  } else if (tokenFile && !settings.withholdsToken) {
     if (tokenFile.length > LONG_NAME && JWT.test(tokenFile.trim())) {
       throw new InvalidArgumentError("tokenFile (DLM_TOKEN_FILE) is a JWT, not the name of a file");
     }

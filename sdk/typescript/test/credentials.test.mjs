@@ -1,10 +1,12 @@
 // Which identity a program has when options, its own variables and inherited ones disagree.
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { Client, TlsError } from "dlm-client";
-import { command, realServer, startServer, temporary } from "./harness.mjs";
+import { AccessDeniedError, Client, TlsError } from "dlm-client";
+import { isExpiry } from "../dist/errors.js";
+import { settingsOf } from "../dist/settings.js";
+import { command, failure, realServer, scripted, startServer, temporary } from "./harness.mjs";
 
 const CASES = JSON.parse(readFileSync(new URL("../../testdata/credentials.json", import.meta.url)));
 const ADMIN = "--ca certs/ca.crt --cert certs/admin.crt --key certs/admin.key".split(" ");
@@ -16,14 +18,16 @@ writeFileSync("own.pem", readFileSync("certs/own.crt") + readFileSync("certs/own
 const [server, plain] = await Promise.all([startServer(TLS, ADMIN), realServer()]);
 server.dlm("rights", "token", "cron", "--file", "token", ...ADMIN);
 
-function clientWith(env, options) {
+function withVariables(env, create) {
   Object.assign(process.env, env);
   try {
-    return new Client(options);
+    return create();
   } finally {
     for (const name of Object.keys(env)) delete process.env[name];
   }
 }
+
+const clientWith = (env, options) => withVariables(env, () => new Client(options));
 
 for (const { name, env, options, client: expected } of CASES) {
   test(name, async () => {
@@ -31,6 +35,42 @@ for (const { name, env, options, client: expected } of CASES) {
     await client.request("a", () => assert.match(server.dlm("locks", "-o", "json", ...ADMIN), new RegExp(`"${expected}"`)));
   });
 }
+
+for (const name of ["ca.crt", "copy.crt"]) copyFileSync("certs/ca.crt", name);
+copyFileSync("certs/own.crt", "other.crt");
+for (const { name, env, servers, ca, sent } of JSON.parse(readFileSync(new URL("../../testdata/inherited-token.json", import.meta.url)))) {
+  test(`the inherited token: ${name}`, () => {
+    const { token, withholdsToken } = withVariables(env, () => settingsOf({ servers, ca }));
+    assert.deepEqual([token !== undefined, withholdsToken], [sent, !sent]);
+  });
+}
+
+test("denials say that the token was withheld", async (t) => {
+  const job = { DLM_INHERITED_CLUSTER: "address=a%3A1&token-file=missing", DLM_TOKEN_FILE: "missing" };
+  for (const script of [{ sessions: [failure(403, "forbidden")] }, { acquire: [failure(403, "denied")] }]) {
+    const other = await scripted(t, script);
+    const client = clientWith(job, { servers: other.address });
+    await assert.rejects(client.request("a", assert.fail), { name: "AccessDeniedError", message: /token was withheld/ });
+    assert.equal(other.headers.authorization, undefined);
+    await client.close();
+  }
+});
+
+test("an expiry is told by its field, or else by its words", async (t) => {
+  const words = 'the token of "ci" expired at noon';
+  for (const [denial, expired] of [
+    [{ message: "other words", expired: true }, true],
+    [{ message: words, expired: false }, false],
+    [{ message: words }, true],
+    [{ message: "no permission" }, false],
+  ]) {
+    for (const action of ["sessions", "acquire"]) {
+      const client = new Client({ servers: (await scripted(t, { [action]: [[403, { reason: "denied", ...denial }]] })).address });
+      await assert.rejects(client.request("a", assert.fail), (error) => error instanceof AccessDeniedError && isExpiry(error) === expired);
+      await client.close();
+    }
+  }
+});
 
 test("http:// overrules inherited TLS", async () => {
   const env = { DLM_INHERITED_CLUSTER: "ca=missing&token-file=missing", DLM_CA: "missing", DLM_TOKEN_FILE: "missing" };

@@ -7,6 +7,7 @@ A group counts for each of its locks, and no later acquire of any of them passes
 """
 
 import asyncio
+import copy
 import functools
 import math
 from collections.abc import Callable, Iterable
@@ -157,7 +158,7 @@ class SessionPlacer:
         latest = _clock.now() - self._retry_for if isinstance(error, Unavailable) else math.inf
         for hold in reversed(self._backlog.holds()):
             if self._may_ask(hold) and hold.started <= latest + _clock.TICK:
-                hold.fail(type(error)(str(error), error.reason))
+                hold.fail(copy.copy(error))  # one for each traceback
 
     def maintain_at(self, moment: float) -> None:
         moment = min(moment, _clock.now() + _clock.TICK)

@@ -1,6 +1,7 @@
 """Addresses and credentials, from arguments or from the environment variables of the dlm command."""
 
 import contextlib
+import filecmp
 import functools
 import hashlib
 import ipaddress
@@ -17,6 +18,12 @@ from ._errors import InvalidArgument
 
 Path = str | os.PathLike[str]
 
+WITHHELD = (
+    "the inherited access token was withheld, because the client uses neither the inherited addresses "
+    "nor the inherited CA; to send it, name its file with token_file"
+)
+
+_DEFAULT_SERVER = "127.0.0.1:50051"
 _FILE_LIMIT = 1 << 20
 _JWT_LIMIT = 8 << 10
 _JWT = re.compile(r"e[wy][\w-]*\.[\w-]*\.[\w-]*", re.ASCII)
@@ -173,6 +180,36 @@ def _without_overruled(inherited: dict[str, Path], own: dict[str, Path], has_tok
     return {setting: path for setting, path in inherited.items() if setting not in overruled}
 
 
+def _inherited_addresses() -> set[tuple[str, int]]:
+    """Returns the addresses that the dlm command has used, and the others of its named cluster."""
+    lists = [value for field, value in _passed_on() if field in ("address", "server")]
+    found = set()
+    for text in (",".join(lists) or os.environ.get("DLM_SERVER") or _DEFAULT_SERVER).split(","):
+        with contextlib.suppress(InvalidArgument):
+            address = parse_address(text.strip())
+            found.add((address.host, address.port))
+    return found
+
+
+def _is_inherited_ca(ca: Path) -> bool:
+    listed = dict(_passed_on())
+    inherited = listed.get("ca") if listed else os.environ.get("DLM_CA")
+    if not inherited:
+        return False
+    with contextlib.suppress(OSError):
+        return os.fspath(ca) == inherited or filecmp.cmp(ca, inherited, shallow=False)
+    return False
+
+
+def _may_send_inherited_token(addresses: list[Address], ca: Path | None) -> bool:
+    """Any other server could use the token on the job's cluster. `ca` is the file that verifies them."""
+    if ("own", "token-file") in _passed_on():  # the user's variable works as it does outside the job
+        return True
+    if {(address.host, address.port) for address in addresses} <= _inherited_addresses():
+        return True
+    return ca is not None and _is_inherited_ca(ca)
+
+
 class Settings:
     """What a client needs to reach its servers. Mistakes are reported here, before any request."""
 
@@ -187,7 +224,7 @@ class Settings:
         token_file: Path | None,
     ) -> None:
         if servers is None:
-            servers = os.environ.get("DLM_SERVER") or "127.0.0.1:50051"
+            servers = os.environ.get("DLM_SERVER") or _DEFAULT_SERVER
         texts = servers.split(",") if isinstance(servers, str) else servers
         self.addresses = list(dict.fromkeys(parse_address(t.strip()) for t in texts if t.strip()))
         if not self.addresses:
@@ -195,10 +232,14 @@ class Settings:
 
         own, inherited = _credentials({"ca": ca, "cert": cert, "key": key, "token-file": token_file})
         schemes = {address.scheme for address in self.addresses}
+        inherits_token = "token-file" in inherited and token is None and "cert" not in own
         if schemes == {"http"} and inherited.keys() & {"ca", "cert"}:  # they are for another cluster
             inherited = {}
         chosen = own | _without_overruled(inherited, own, token is not None)
         ca, cert, key = chosen.get("ca"), chosen.get("cert"), chosen.get("key")
+        if inherits_token and not _may_send_inherited_token(self.addresses, None if ssl_context else ca):
+            chosen.pop("token-file", None)
+        self.withholds_token = inherits_token and "token-file" not in chosen
 
         self.tls: Callable[[], ssl.SSLContext] | None = None
         if ssl_context:

@@ -8,7 +8,6 @@ import asyncio
 import collections
 import functools
 import math
-import re
 from collections.abc import Callable, Iterator
 
 from . import _background, _clock
@@ -23,8 +22,6 @@ from ._share import PAUSE, Lookups, Share, share_of
 
 _MOST_PARTITIONS = 2**31 - 1  # every language can number them
 _WARNING_GAP = 10.0  # between equal warnings; a lost session takes all partitions with it
-# Only the message tells these from a missing permission. The second refuses a JWT without a session.
-_EXPIRED = re.compile(r'^the token of ".*" (may have )?expired|no open session uses it')
 
 
 def _is_final(error: BaseException) -> bool:
@@ -32,7 +29,7 @@ def _is_final(error: BaseException) -> bool:
     if not isinstance(error, Error) or error.reason in ("closed", "client_closed"):
         return True
     if isinstance(error, AccessDenied):
-        return not _EXPIRED.search(str(error))  # running work must outlast an outage of the issuer
+        return not error._expired  # running work must outlast an outage of the issuer
     return isinstance(error, TLSError | ClusterMismatch | InvalidArgument | ServerTooOld)
 
 
