@@ -3,11 +3,15 @@
 import asyncio
 import contextlib
 import contextvars
+import functools
+import io
 import logging
 import sys
 import threading
 import unittest
+from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 from harness import eventually
 
@@ -43,6 +47,37 @@ class Locks(unittest.TestCase):
         self.assertRaises(TypeError, self.lock, coroutine)
         self.assertRaises(TypeError, self.lock(lambda: coroutine()))
         self.assertRaises(TypeError, self.fake.aio_client().lock("a"), print)
+
+    def test_decorator_refuses_a_generator_that_it_only_returns(self) -> None:
+        def generate() -> Iterator[bool]:
+            yield self.lock.held()
+
+        async def stream() -> AsyncIterator[None]:
+            yield
+
+        async def return_stream() -> AsyncIterator[None]:
+            return stream()
+
+        def wrapped_by(convert: Callable[[Any], Any]) -> Callable[[], Any]:
+            return functools.wraps(generate)(lambda: convert(generate()))
+
+        for function in (
+            contextlib.contextmanager(generate),
+            contextlib.asynccontextmanager(stream),
+            wrapped_by(iter),
+            wrapped_by(enumerate),
+            lambda: generate(),
+            lambda: stream(),
+        ):
+            with self.subTest(function):
+                self.assertRaisesRegex(TypeError, "without the lock", self.lock(function))
+                self.assertFalse(self.lock.locked())
+        self.assertRaises(TypeError, asyncio.run, self.fake.aio_client().lock("a")(return_stream)())
+
+        self.assertEqual(self.lock(wrapped_by(list))(), [True])
+        self.assertEqual(self.lock(io.StringIO)("an iterator, and a context manager").read(2), "an")
+        with contextlib.contextmanager(self.lock(generate))() as held:
+            self.assertTrue(held and self.lock.held())
 
     def test_tasks_share_a_semaphore(self):
         semaphore, inside, most = self.fake.aio_client().semaphore("a", 3), set(), []

@@ -13,10 +13,10 @@ import sys
 import weakref
 from collections.abc import Callable
 from types import FrameType
-from typing import Any
 
 from . import _native
 from ._hold import Hold
+from ._statement import Statement
 
 _LOAD_SPECIAL = opcode.opmap.get("LOAD_SPECIAL")  # how a `with` statement looks up its two methods
 
@@ -27,7 +27,7 @@ class Block:
     lock: object = None  # unknown after a lookup in the class itself
     hold: Hold | None = None
     task: int = 0  # the ID of the task that has looked up an asynchronous exit
-    statement: weakref.ref[Any] | None = None  # dies when a `with` statement is over, however it ends
+    statement: weakref.ref[Statement] | None = None  # dies when a `with` statement is over, however it ends
     marker: object = None  # keeps `statement` alive for the coroutine that an asynchronous exit returns
 
 
@@ -43,18 +43,9 @@ class ExitMethod[R]:
             # Not a real bound method: the interpreter may take that apart, and free it, before it calls it.
             method = functools.partial(method, lock)
             if _is_entering_statement(sys._getframe().f_back):
-                vars(method)["marker"] = marker = _new_marker()
+                vars(method)["marker"] = marker = Statement()
                 block.statement = weakref.ref(marker)
         return method
-
-
-def _new_marker() -> object:
-    """Returns an object whose weak references last until its owner is freed.
-
-    Those of other objects die before the garbage collector closes a generator, while its block is still
-    open. The collector does not track code objects.
-    """
-    return _new_marker.__code__.replace()
 
 
 def _is_entering_statement(frame: FrameType | None) -> bool:

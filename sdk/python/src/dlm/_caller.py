@@ -3,10 +3,14 @@
 import asyncio
 import contextvars
 import functools
+import sys
+import threading
 import types
 import weakref
 from collections.abc import Callable
 from typing import Any, cast
+
+from . import _green
 
 
 class Caller:
@@ -39,9 +43,33 @@ def _has_ended(runner: Any) -> bool:
 
 
 _current: contextvars.ContextVar[Caller | None] = contextvars.ContextVar("dlm", default=None)
+_probe: contextvars.ContextVar[object] = contextvars.ContextVar("dlm probe")
+
+
+def _inherited_except_by_thread() -> Caller | None:
+    """Ignores a caller that is only there because this thread began with a copy of its starter's context.
+
+    Such a thread works on its own, unlike a call of `to_thread`, which has a context for that one call.
+    """
+    known = _current.get()
+    if known is None or known.runner() is _green.current_thread():
+        return known
+    first: contextvars.Context | None = getattr(threading.current_thread(), "_context", None)
+    if first is None or first.get(_current) is not known:
+        return known
+    is_call_of_task = known.is_task() and not asyncio._get_running_loop() and not _is_current(first)
+    return known if is_call_of_task else None
+
+
+def _is_current(context: contextvars.Context) -> bool:
+    with _probe.set(mark := object()):
+        return context.get(_probe) is mark
+
 
 # A task that another has started counts as that one, until it acquires or releases.
-inherited: Callable[[], Caller | None] = _current.get
+inherited: Callable[[], Caller | None] = (
+    _inherited_except_by_thread if sys.flags.thread_inherit_context else _current.get
+)
 
 
 def _task_in(runner: Any) -> Any:

@@ -69,7 +69,9 @@ class Users(Signal):
     def end(self, hold: Hold) -> None:
         hold.end()
         self.holds.pop(hold, None)
-        hold.guard = None
+        if guard := hold.guard:
+            guard.dismiss()
+            hold.guard = None
         if self.latest is None or self.latest.owner is hold.owner:  # else it is the parent process's
             self.latest = hold
 
