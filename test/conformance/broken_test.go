@@ -28,6 +28,9 @@ var bugs = []bug{
 	{"python", "lease-from-answer", lateRenewal, safeLeases, []edit{
 		{"_session.py", "call.sent + TRUST * result", "_clock.now() + TRUST * result"},
 	}},
+	{"python", "token-to-any-server", inheritedToken, result, []edit{
+		{"_settings.py", "return ca is not None and _is_inherited_ca(ca)", "return True"},
+	}},
 	{"python", "held-ignores-clock", blockedPastLease(true), safeLeases, []edit{
 		{"_hold.py", "elif _clock.now() >= self.until():", "elif False:"},
 	}},

@@ -68,10 +68,15 @@ const (
 	repeatsReleases
 	sendsPoolTries
 	hasThreadLocks
+	guardsInheritedTokens
+	readsExpiryField
+	hasStrictBlocks
+	hasStrictThreads
+	listsEachWatch
 )
 
 // unreleased has what the drivers declare, but the last release's libraries lack.
-const unreleased capability = 0
+const unreleased = guardsInheritedTokens | readsExpiryField | hasStrictBlocks | hasStrictThreads | listsEachWatch
 
 var capabilityNames = map[string]capability{
 	"wait":               hasWaits,
@@ -118,6 +123,11 @@ var capabilityNames = map[string]capability{
 	"lasting-release":    repeatsReleases,
 	"pool-tries":         sendsPoolTries,
 	"thread-locks":       hasThreadLocks,
+	"inherited-token":    guardsInheritedTokens,
+	"expiry-field":       readsExpiryField,
+	"strict-blocks":      hasStrictBlocks,
+	"strict-threads":     hasStrictThreads,
+	"listed-watches":     listsEachWatch,
 }
 
 // parseCapabilities reads a driver's declaration.

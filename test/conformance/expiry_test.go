@@ -1,6 +1,6 @@
 package conformance
 
-// The scenarios of this file have a holder whose JWT has expired. Its lease outlasts them, so only a
+// Most scenarios of this file have a holder whose JWT has expired. Its lease outlasts them, so only a
 // refusal can end its session, and only a new token or a broken connection makes it send anything.
 
 import (
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"dlm/client"
@@ -163,4 +164,35 @@ func (e *expiredHolder) presentNewToken() string {
 	next := e.replaceToken("dlm", time.Now().Add(time.Hour))
 	e.untilRefused("a broken connection", next)
 	return next
+}
+
+// expiryField refuses a worker's token. The worker must outlast each refusal whose field says that the
+// token has expired, and one of a server without that field. It must end when only the words say so.
+func expiryField(r *run) {
+	const token, final = "dlm_worker", expiryMessage + " (but that is not the cause)"
+	tokenFile := filepath.Join(r.tempDir(), "token")
+	r.must(harness, os.WriteFile(tokenFile, []byte(token), 0o600))
+	g := r.newGateway("", nil)
+	refuseWith := func(f tokenRefusal) {
+		f.cluster = "0123"
+		g.begin(r.ctx, func(string) tokenRefusal { return f })
+	}
+	curable := []tokenRefusal{{message: "other words", expired: new(true)}, {}}
+	refuseWith(curable[0])
+
+	p := r.start(r.library)
+	a := p.direct("worker", "DLM_SERVER="+g.address, "DLM_TOKEN_FILE="+tokenFile)
+	divide := protocol.Command{Op: "divide", Client: a.id, File: filepath.Join(r.tempDir(), "work"), Text: "worker"}
+	divide.Request = request{Lock: r.prefix + "fleet", Permits: 1, TTL: forever.Seconds()}
+	ended := p.send(protocol.Command{Op: "divided", Hold: p.send(divide).ok().ID})
+	for _, f := range curable {
+		refuseWith(f)
+		r.until(progress, func() string {
+			r.require(len(ended.replies) == 0, result, "the worker has ended because of an expired token")
+			return unless(g.refusals(token) >= 3, "the worker does not try again")
+		})
+	}
+	refuseWith(tokenRefusal{message: final, expired: new(false)})
+	got := ended.expect(protocol.Refused)
+	r.require(strings.Contains(got.Message, final), result, "the worker has ended with an earlier refusal: %s", got.Message)
 }

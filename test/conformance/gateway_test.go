@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -40,8 +41,12 @@ type gatewayPhase struct {
 type tokenRefusal struct {
 	cluster string
 	marked  bool
-	lost    bool // the connection ends without it
+	lost    bool   // the connection ends without it
+	message string // if it is not expiryMessage
+	expired *bool  // the field that says so; nil as over HTTP in 0.12
 }
+
+const expiryMessage = "this server refuses the client: the token expired, and no open session uses it"
 
 func (r *run) newGateway(server string, config *tls.Config) *gateway {
 	l, err := rig.Listen()
@@ -127,16 +132,24 @@ func readBearer(in *bufio.Reader) (token string, isRaw bool, err error) {
 }
 
 func (f tokenRefusal) write(c net.Conn, isRaw bool) {
-	const message = "this server refuses the client: the token expired, and no open session uses it"
+	message := cmp.Or(f.message, expiryMessage)
 	if isRaw {
-		err := status.Error(codes.Unauthenticated, message)
+		refused := status.New(codes.Unauthenticated, message)
+		if f.expired == nil || *f.expired {
+			refused = refusal.WithExpiry(refused)
+		}
+		err := refused.Err()
 		if f.marked {
 			err = refusal.MarkUnused(err, f.cluster)
 		}
 		_ = wire.New(c, 1<<10).End(status.Convert(err))
 		return
 	}
-	body := fmt.Sprintf(`{"reason":"forbidden","message":%q,"expired_unused":%v}`, message, f.marked)
+	body := fmt.Sprintf(`{"reason":"forbidden","message":%q,"expired_unused":%v`, message, f.marked)
+	if f.expired != nil {
+		body += fmt.Sprintf(`,"expired":%v`, *f.expired)
+	}
+	body += "}"
 	head := fmt.Sprintf("HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: %d\r\n", len(body))
 	if f.cluster != "" {
 		head += "Dlm-Cluster-Id: " + f.cluster + "\r\n"

@@ -21,6 +21,13 @@
 //	                              exceptions at random moments. Java interrupts threads and cancels futures
 //	relock   client, lock, ttl    in one Java thread, locks, waits for the loss, asks the lock whether it is
 //	                              held, and without an unlock locks again and unlocks: held, and both tokens
+//	reenter  client, lock, ttl    in one Java thread, locks, waits for the loss, and tries to lock twice more.
+//	                              A release with this command's ID makes that thread unlock
+//	timed_get client, lock, ttl,  calls Java's get with the timeout in wait, on the future of an asynchronous
+//	         wait, text           "acquire", or on a "dependent" stage; fails with busy
+//	running  hold                 held: whether the block of a "stubborn" acquire still runs
+//	watch    client, lock, number begins Go's watch of this prefix at this position: the names in its first
+//	                              news as files, held if that is a complete listing, and its position as offset
 //
 // With USE_FAKE set, or in Java's FakeDriver, the clients are those of one in-memory fake, which also
 // has these commands without a client:
@@ -85,6 +92,13 @@ type Request struct {
 	// Guarded makes Go take the lock with Client.Do, in the client's own session, which has the
 	// default TTL. The other drivers ignore it.
 	Guarded bool `json:"guarded,omitempty"`
+	// Style makes Python take the lock in another way. Its release is the usual one.
+	//
+	//	stubborn   in an asyncio block that ignores a loss
+	//	deputy     in a thread that is started after a failed try, whose caller then releases all the same
+	//	generator  by decorating a generator function, and starting the generator
+	//	manager    by decorating a function under @contextmanager, and entering its result
+	Style string `json:"style,omitempty"`
 	// Options are passed to the library unchecked. Go ignores them.
 	Options map[string]any `json:"options,omitempty"`
 	// Lead campaigns with the library's election API, and is the value that observers see.

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import threading
 
 import common
 
@@ -11,6 +12,7 @@ import dlm
 objects = {}
 releases = {}  # for the holds that are not ended by a call of __aexit__
 tasks = {}
+blocks = {}  # the tasks of stubborn acquires
 
 
 async def in_child(lock):
@@ -48,6 +50,39 @@ async def acquire_again(lock, command):
     return {"token": str(lock.token)}
 
 
+async def acquire_stubbornly(lock: dlm.aio.Lock, command: dict) -> None:
+    async def work() -> None:
+        async with lock:
+            entered.set_result(None)
+            await over.wait()
+
+    async def release() -> None:
+        over.set()
+        await block
+
+    entered, over = loop.create_future(), asyncio.Event()
+    block = blocks[command["id"]] = asyncio.create_task(work())
+    releases[command["id"]] = release
+    done, _ = await asyncio.wait([entered, block], return_when=asyncio.FIRST_COMPLETED)
+    done.pop().result()
+
+
+async def acquire_by_deputy(lock: dlm.aio.Lock) -> None:
+    if await lock.acquire(blocking=False):
+        raise RuntimeError("the lock was free")
+    deputy = threading.Thread(target=lambda: asyncio.run(lock.acquire()))
+    deputy.start()
+    await asyncio.to_thread(deputy.join)
+    with contextlib.suppress(RuntimeError):
+        await lock.release()
+
+
+async def acquire_in_style(client: dlm.aio.Client, command: dict) -> dict:
+    lock = objects[command["id"]] = common.new_lock(client, command)
+    await (acquire_by_deputy(lock) if command["style"] == "deputy" else acquire_stubbornly(lock, command))
+    return {"token": str(lock._users.latest.token)}  # the lock object may refuse this task
+
+
 async def finish(lock: dlm.aio.Lock, command: dict) -> dict:
     appends = (lock.append(command["file"], text) for text in command["texts"])
     begun = asyncio.gather(*appends, return_exceptions=True)
@@ -82,6 +117,10 @@ async def do(command):
             await client.close()
         case "acquire" if lock:
             return await acquire_again(lock, command)
+        case "acquire" if "style" in command:
+            return await acquire_in_style(client, command)
+        case "running":
+            return {"held": not blocks[command["hold"]].done()}
         case "acquire":
             lock = objects[command["id"]] = common.new_lock(client, command)
             lock.client = client

@@ -9,6 +9,7 @@ import random
 import signal
 import threading
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import common
@@ -67,6 +68,33 @@ def acquire(client, command):
     finally:
         interruptible = None
     return lock
+
+
+def acquire_by_deputy(lock: dlm.Lock) -> None:
+    if lock.acquire(blocking=False):
+        raise RuntimeError("the lock was free")
+    deputy = threading.Thread(target=lock.acquire)
+    deputy.start()
+    deputy.join()
+    with contextlib.suppress(RuntimeError):
+        lock.release()
+
+
+def acquire_in_style(client: dlm.Client, command: dict) -> dict:
+    def generate() -> Iterator[None]:
+        yield
+
+    lock = objects[command["id"]] = common.new_lock(client, command)
+    match command["style"]:
+        case "deputy":
+            acquire_by_deputy(lock)
+            return {"token": str(lock._users.latest.token)}  # the lock object refuses this thread
+        case "generator":
+            next(generator := lock(generate)())
+            releases[command["id"]] = lambda: next(generator, None)
+        case "manager":
+            lock(contextlib.contextmanager(generate))().__enter__()
+    return common.describe_grant(lock, command)
 
 
 def fork(lock):
@@ -148,6 +176,8 @@ def do(command):
             client.close()
         case "acquire" if lock:
             return acquire_again(lock, command)
+        case "acquire" if "style" in command:
+            return acquire_in_style(client, command)
         case "acquire":
             grant = common.describe_grant(acquire(client, command), command)
             if asyncio._get_running_loop():  # Django would refuse to query its database

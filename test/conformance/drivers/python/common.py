@@ -26,6 +26,7 @@ CAPABILITIES: list[str] = [
     "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
     "named-slots", "comparisons", "fake-outages", "fleets",
     "awaits-unlock", "checked-release", "limited-waits", "lasting-release", "pool-tries",
+    "inherited-token", "expiry-field", "strict-blocks",
 ]
 
 _ERRORS = [

@@ -18,6 +18,7 @@ const CAPABILITIES = [
   "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
   "named-slots", "comparisons", "fake-outages", "fleets",
   "awaits-unlock", "checked-release", "limited-waits", "lasting-release", "pool-tries",
+  "inherited-token", "expiry-field",
 ];
 
 class Cancelled extends Error {}
