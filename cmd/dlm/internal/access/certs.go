@@ -16,6 +16,7 @@ import (
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/redact"
 	"dlm/internal/certs"
+	"dlm/internal/shell"
 )
 
 const (
@@ -109,14 +110,14 @@ programs reload the files without dropping connections.`,
 					"",
 					"Next, on the client, name the files in its configuration file (see 'dlm help'), or:",
 					fmt.Sprintf("  export DLM_CA=%s DLM_CERT=%s DLM_KEY=%s",
-						cmdline.ShellQuote(ca), cmdline.ShellQuote(made.Cert), cmdline.ShellQuote(made.Key)))
+						shell.Quote(ca), shell.Quote(made.Cert), shell.Quote(made.Key)))
 			}
 			return printLines(cmd.OutOrStdout(),
 				fmt.Sprintf("%s, %s  for servers on %s%s", made.Cert, made.Key, strings.Join(hosts, ", "), until),
 				"",
 				"Next, give each server these flags (the members of a cluster also need --join):",
 				fmt.Sprintf("  dlm-server --tls-cert %s --tls-key %s --tls-client-ca %s",
-					cmdline.ShellQuote(made.Cert), cmdline.ShellQuote(made.Key), cmdline.ShellQuote(ca)),
+					shell.Quote(made.Cert), shell.Quote(made.Key), shell.Quote(ca)),
 				"Then issue a certificate for each client:",
 				"  dlm certs issue NAME"+dirFlag(dir))
 		},
@@ -141,7 +142,7 @@ func dirFlag(dir string) string {
 	if dir == certsDir {
 		return ""
 	}
-	return " --dir " + cmdline.ShellQuote(dir)
+	return " --dir " + shell.Quote(dir)
 }
 
 func printLines(w io.Writer, lines ...string) error {

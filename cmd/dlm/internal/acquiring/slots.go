@@ -8,11 +8,11 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
-	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/giveup"
 	"dlm/cmd/dlm/internal/lockview"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
+	"dlm/internal/shell"
 )
 
 // ConfirmDisabled reports whether the slots of a released hold have its reason, and warns if not. A release
@@ -35,9 +35,9 @@ func ConfirmDisabled(l *client.Lock, why string) bool {
 
 // disableCommand returns the command line that disables the named slots of a hold.
 func disableCommand(l *client.Lock, why string) string {
-	words := []string{"dlm pools disable --why", cmdline.ShellQuote(human.Printable(why)), "--", cmdline.ShellQuote(l.Name())}
+	words := []string{"dlm pools disable --why", shell.Quote(human.Printable(why)), "--", shell.Quote(l.Name())}
 	for _, slot := range l.NamedSlots() {
-		words = append(words, cmdline.ShellQuote(slot.Name))
+		words = append(words, shell.Quote(slot.Name))
 	}
 	return strings.Join(words, " ")
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
+	"dlm/internal/shell"
 )
 
 // Attended reports whether a person reads the messages. Anywhere else a valid command adds none,
@@ -40,7 +40,7 @@ func CommandLine(args ...string) string {
 		if arg == "" {
 			words = append(words, "''")
 		} else {
-			words = append(words, cmdline.ShellQuote(arg))
+			words = append(words, shell.Quote(arg))
 		}
 	}
 	return strings.Join(words, " ")

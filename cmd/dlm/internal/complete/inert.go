@@ -5,8 +5,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/internal/human"
+	"dlm/internal/shell"
 )
 
 // offers collects completions whose text other clients have chosen. bash inserts the common beginning of
@@ -39,7 +39,7 @@ func isLiteral(word string) bool {
 	}
 	return !strings.ContainsFunc(word, func(r rune) bool {
 		if r < utf8.RuneSelf {
-			return cmdline.ShellQuote(string(r)) != string(r)
+			return shell.Quote(string(r)) != string(r)
 		}
 		return r == utf8.RuneError || !unicode.IsPrint(r)
 	})

@@ -10,10 +10,10 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
-	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/complete"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/explain"
+	"dlm/internal/shell"
 )
 
 func newEnable(g *cli.Globals) *cobra.Command {
@@ -71,7 +71,7 @@ func checkEnabling(pool string, e client.Enabling) error {
 		return checkWhy(*e.Why)
 	case !e.All && len(e.Slots) == 0:
 		return exit.Usagef("say which reason is over with --why, or pass --all to return broken devices too; "+
-			"'dlm pools %s' lists the reasons", cmdline.ShellQuote(pool))
+			"'dlm pools %s' lists the reasons", shell.Quote(pool))
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (ch *change) enable(ctx context.Context, c *client.Client, e client.Enablin
 		return ch.enableOneReason(ctx, c, e, by)
 	case errors.Is(err, client.ErrInvalid) && e.Why == nil && !e.All:
 		return explain.WithHint(err, fmt.Sprintf("Nothing was changed. Say which reason is over with --why, "+
-			"or pass --all. 'dlm pools %s' lists them.", cmdline.ShellQuote(ch.pool)))
+			"or pass --all. 'dlm pools %s' lists them.", shell.Quote(ch.pool)))
 	}
 	return err
 }

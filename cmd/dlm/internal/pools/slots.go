@@ -9,10 +9,10 @@ import (
 
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
-	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/lockview"
 	"dlm/internal/inventory"
+	"dlm/internal/shell"
 )
 
 // selectSlots reads the arguments NAME and SLOT. With --select, it reads only NAME.
@@ -78,7 +78,7 @@ func (ch *change) resolveNames(pool client.PoolInfo) error {
 		case !isSlotName(word):
 		case pool.GetNamed():
 			return exit.Errorf(exit.Absent, "the pool %q has no slot %q\nNothing was changed. Run 'dlm pools %s' to see its slots.",
-				ch.pool, word, cmdline.ShellQuote(ch.pool))
+				ch.pool, word, shell.Quote(ch.pool))
 		default:
 			return exit.Usagef("invalid slot %q: must be a whole number from 0 to %d, because the slots of %q have no names",
 				word, dlmv1.MaxPoolSlots-1, ch.pool)

@@ -1,9 +1,10 @@
-package cmdline
+// Package shell writes words for commands that people copy into a POSIX shell.
+package shell
 
 import "strings"
 
-// ShellQuote quotes a word for a POSIX shell, if necessary.
-func ShellQuote(word string) string {
+// Quote quotes a word, if necessary.
+func Quote(word string) string {
 	if !strings.ContainsFunc(word, needsQuoting) {
 		return word
 	}
