@@ -69,7 +69,7 @@ func TestAuditLog(t *testing.T) {
 				{byCI + `why=.*change the members`, func() { _ = ci.RemoveMember(ctx, 7, "") }},
 				{byCI + `why=.*acquire permission for \\"db`, func() { _, _ = session.Lock(ctx, "db") }},
 				{byCI + `why=.*read permission for \\"db`, func() { _, _ = ci.GetLock(ctx, "db") }},
-				{byCI + `why=.*revoke permission for \\"db`, func() { web.post("/v1/locks/db/revoke", fields{}) }},
+				{byCI + `why=.*revoke permission for \\"db`, func() { web.post("/v1/locks/db/revoke", fields{"all": true}) }},
 				{`audit=denied who="" `, func() { u.get("/v1/locks") }},
 				{`audit=rejected from=127.0.0.1.* why=.*unknown access token`, func() { unknown.get("/v1/locks") }},
 				{`audit=rejected from=127.0.0.1.* why=.*unknown access token`, func() {

@@ -42,7 +42,7 @@ func TestBatchAlsoIsGrantedTogether(t *testing.T) {
 		if again := b.expect(acquireABC(1), 200, ""); fmt.Sprint(again.Also) != want {
 			t.Errorf("without the stored result, the repeat got %+v", again)
 		}
-		u.must("/v1/locks/c/revoke", fields{"now": true})
+		u.must("/v1/locks/c/revoke", fields{"now": true, "all": true})
 		rest := b.expect(acquireABC(1), 409, "too_old")
 		if rest.Token != got.Token || fmt.Sprint(rest.Also) != fmt.Sprint(got.Also[1:]) {
 			t.Errorf("after the loss of one lock, the repeat got %+v", rest)

@@ -2,6 +2,7 @@ package grpcserver
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 )
@@ -16,7 +17,10 @@ func TestHTTPSessionRenewalCoversHoldLimits(t *testing.T) {
 		}
 		wantRenewal := func(lost int, heldMS int64) {
 			t.Helper()
-			s := u.must("/v1/sessions/renew", session)
+			s := u.post("/v1/sessions/renew", session)
+			if want := map[bool]int{true: http.StatusOK, false: http.StatusConflict}[lost == 0]; s.Status != want || s.Sequence == 0 {
+				t.Fatalf("renewal answered %d %s, want %d", s.Status, s.body, want)
+			}
 			if len(s.Lost) != lost || lost > 0 && s.Lost[0].Reason != "hold_limit" || s.HeldMS > heldMS || s.HeldMS < heldMS-1000 {
 				t.Fatalf("renewal answered %s, want %d lost holds and held_ms just below %d", s.body, lost, heldMS)
 			}

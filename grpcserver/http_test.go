@@ -295,7 +295,10 @@ func TestHTTPSessions(t *testing.T) {
 			t.Errorf("a lock that the session has: %d %s", s.Status, s.body)
 		}
 		u.must("/v1/locks/l1/revoke", fields{"why": "enough"})
-		s := u.must("/v1/sessions/renew", in)
+		s := u.post("/v1/sessions/renew", in)
+		if s.Status != http.StatusConflict || s.Reason != "locks_lost" || s.Session != in["session"] {
+			t.Errorf("a renewal with a lost lock: %d %s", s.Status, s.body)
+		}
 		if len(s.Lost) != 1 || s.Lost[0].Lock != "l1" || s.Lost[0].Reason != "lock_revoked" || s.Lost[0].Why != "enough" || s.HeldMS < 4900 {
 			t.Errorf("the session hears %s", s.body)
 		}

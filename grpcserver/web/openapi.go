@@ -89,6 +89,9 @@ func (e *endpoint) responses(named schemas) object {
 	if e.in == reflect.TypeFor[acquireIn]() {
 		all["202"] = response("Still waiting after poll. Send the request again.", "application/json", named.of(reflect.TypeFor[queuedOut](), true))
 	}
+	if e.operation == "renewSession" {
+		all["409"] = response("Renewed, but with lost locks.", "application/json", named.of(reflect.TypeFor[lostLocks](), true))
+	}
 	return all
 }
 

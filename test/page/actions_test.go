@@ -22,7 +22,7 @@ func TestRevokeHolds(t *testing.T) {
 
 	// The lock changes hands while the user decides.
 	b.press("#parts", "Revoke")
-	c.post("locks/revoke", "job", fields{"now": true})
+	c.post("locks/revoke", "job", fields{"now": true, "all": true})
 	b.Type("too late")
 	b.Key("Enter")
 	b.sees("#confirm", "second", "Nothing was revoked")
@@ -114,7 +114,7 @@ func TestPools(t *testing.T) {
 	c.post("pools/set", "lab//gpus", fields{"size": 60})
 	b.sees(".legend", "57 free")
 	b.review("large-pool")
-	c.post("locks/revoke", "lab//gpus", fields{"now": true})
+	c.post("locks/revoke", "lab//gpus", fields{"now": true, "all": true})
 	b.press("#actions", "Remove")
 	b.confirm("Nobody holds")
 	b.sees("#parts", "No pool of this name")

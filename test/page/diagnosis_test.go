@@ -37,7 +37,7 @@ func TestOneSearch(t *testing.T) {
 	c.post("pools/set", "lab/phones", fields{"size": 2})
 	lost := c.session(build(99))
 	c.hold(lost, "reports/nightly")
-	c.post("locks/revoke", "reports/nightly", fields{"why": "hung", "now": true})
+	c.post("locks/revoke", "reports/nightly", fields{"why": "hung", "now": true, "all": true})
 	c.post("sessions/close", "", fields{"session": lost})
 	b := open(t, c.url)
 	for find, texts := range map[string][]string{
@@ -64,7 +64,7 @@ func TestPoolOfBuilds(t *testing.T) {
 	slots := func(n int) fields { return fields{"mode": "shared", "pool": true, "weight": n} }
 	c.post("pools/set", "gpus", fields{"size": 4})
 	c.jobs("gpus", slots(1), build(99))
-	c.post("locks/revoke", "gpus", fields{"why": "hung", "now": true})
+	c.post("locks/revoke", "gpus", fields{"why": "hung", "now": true, "all": true})
 	c.jobs("gpus", slots(1), build(100), build(101))
 	c.post("pools/disable", "gpus", fields{"slot": 0})
 	c.jobs("gpus", slots(3), build(102))

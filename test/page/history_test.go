@@ -239,7 +239,7 @@ func TestFullHistory(t *testing.T) {
 	c := startLargeLab(t, 1000)
 	// The loss is older than the hold that is dropped, and stays.
 	c.jobs("phones", fields{"selector": "name=pixel-7-000"}, "crashed")
-	c.post("locks/revoke", "phones", fields{"now": true})
+	c.post("locks/revoke", "phones", fields{"now": true, "all": true})
 	emptySecond()
 	dropped := c.run("culprit", "phones", fields{"selector": "name=pixel-7-000"})
 	emptySecond()

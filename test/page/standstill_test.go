@@ -105,7 +105,7 @@ func TestPossibleDeadlockAfterALoss(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.jobs("report", fields{}, "crashed")
-	c.post("locks/revoke", "report", fields{"why": "host is dead", "now": true})
+	c.post("locks/revoke", "report", fields{"why": "host is dead", "now": true, "all": true})
 	first, second := c.session("migrate db-1 pid 4711"), c.session("invoices app-2 pid 815")
 	c.hold(first, "accounts")
 	c.hold(second, "ledger")

@@ -27,7 +27,7 @@ func TestFirstScreenAndLists(t *testing.T) {
 	}
 	c.jobs("z/oldest", fields{}, append([]string{"blocker"}, queue...)...)
 	c.jobs("y/newer", fields{"lock_delay": "1m"}, "crashed", "successor")
-	c.post("locks/revoke", "y/newer", fields{"why": "host is dead", "now": true})
+	c.post("locks/revoke", "y/newer", fields{"why": "host is dead", "now": true, "all": true})
 	c.post("pools/set", "paused", fields{"size": 0})
 	c.jobs("paused", fields{"mode": "shared", "pool": true}, "patient")
 	c.jobs("x/free", fields{"also": []string{"a/1/119"}}, "greedy")

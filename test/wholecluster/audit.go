@@ -153,6 +153,12 @@ func (a *audit) acquired(t *turn, r response) {
 func (a *audit) renewed(s *sessionRecord, r response) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if len(r.Lost) > 0 {
+		a.counts["G2 renewals with losses"]++
+		if r.status != http.StatusConflict {
+			a.ledger.fail("G2: the renewal of %s has the status %d, although it lists a lost lock", s.label, r.status)
+		}
+	}
 	if t := s.turn; r.status == http.StatusOK && t != nil && t.token != 0 && r.sent.After(t.granted) {
 		if !t.limit.IsZero() { // docs/http.md tells a caller that renews a session to track its own limits
 			r.HeldMS = min(r.HeldMS, t.limit.Sub(r.sent).Milliseconds())

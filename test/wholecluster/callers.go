@@ -255,7 +255,7 @@ func (c *caller) decideBy(deadline time.Time, path string, body map[string]any, 
 			r = response{}
 		}
 	}
-	if r.status == http.StatusOK {
+	if r.tookEffect() {
 		c.sequence = r.Sequence
 	} else {
 		c.w.trace.printf(s.label, "%s, sequence %d: %d %s", path, sequence, r.status, r.Message)

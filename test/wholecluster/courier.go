@@ -42,7 +42,11 @@ type response struct {
 	Also     []struct {
 		Token uint64 `json:"token"`
 	} `json:"also"`
+	Lost []struct{} `json:"lost"`
 }
+
+// tookEffect reports whether the request has succeeded. A renewal does so although locks are lost.
+func (r response) tookEffect() bool { return r.status == http.StatusOK || r.Reason == "locks_lost" }
 
 // decided reports whether repeating the request is pointless.
 func (r response) decided() bool {
