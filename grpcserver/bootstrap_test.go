@@ -212,7 +212,7 @@ func TestRestoredServerWaits(t *testing.T) {
 	c.Leave()
 	old.stop()
 	dir := t.TempDir()
-	_, err = offline.Restore(dir, &backup, offline.MaxTokenFloor/2, time.Hour)
+	_, err = offline.Restore(dir, &backup, offline.Restoration{TokenFloor: offline.MaxTokenFloor / 2, Wait: time.Hour})
 	check(t, err)
 
 	for _, release := range []string{"0.10", ""} {

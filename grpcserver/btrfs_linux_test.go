@@ -78,7 +78,7 @@ func TestBtrfsGetsNoCopyOnWrite(t *testing.T) {
 	var backup bytes.Buffer
 	_, err := offline.BackupStopped(t.Context(), old, func(b []byte) error { _, err := backup.Write(b); return err })
 	check(t, err)
-	_, err = offline.Restore(root+"/restored", &backup, 0, 0)
+	_, err = offline.Restore(root+"/restored", &backup, offline.Restoration{})
 	check(t, err)
 	wantInPlace(t, root+"/restored", "segment-*", "files/*")
 }

@@ -149,6 +149,11 @@ func newHeader(c *core.Core, member, term uint64) *backup.Header {
 		Sessions: st.GetSessions(), Locks: st.GetLocks(), Files: st.GetFiles(),
 	}
 	_, h.FileBytes = c.FileTotals()
+	for l := range c.Leases() {
+		if ttl := uint64(l.TTL); ttl > h.LongestTTL {
+			h.LongestTTL, h.LongestSession = ttl, l.Session
+		}
+	}
 	return h
 }
 

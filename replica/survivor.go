@@ -1,9 +1,6 @@
 package replica
 
 import (
-	"time"
-
-	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/replica/backup"
 	"dlm/wal"
@@ -47,19 +44,6 @@ func lastTerm(rec *wal.Recovered) uint64 {
 		return rec.Entries[n-1].GetTerm()
 	}
 	return rec.Snapshot.Term
-}
-
-// LongestTTL returns the longest TTL among the survivor's sessions.
-func (s *Survivor) LongestTTL() (longest time.Duration) {
-	for after, more := uint64(0), true; more; {
-		a := s.Core.Read(&dlmv1.Read{Op: &dlmv1.Read_ListSessions{ListSessions: &dlmv1.ListSessions{After: after}}})
-		for _, x := range a.GetSessions() {
-			longest = max(longest, time.Duration(x.GetTtlNanos()))
-			after = x.GetSession()
-		}
-		more = a.GetMore() && len(a.GetSessions()) > 0
-	}
-	return longest
 }
 
 // Backup writes the survivor's state in the backup format. It repairs torn writes to data files, as a

@@ -31,14 +31,14 @@ func TestRefusalsLeaveTheDirectoryEmpty(t *testing.T) {
 		},
 		"restore with too high a floor": {
 			func(dir string) error {
-				_, err := Restore(dir, strings.NewReader(notABackup), MaxTokenFloor+1, 0)
+				_, err := Restore(dir, strings.NewReader(notABackup), Restoration{TokenFloor: MaxTokenFloor + 1})
 				return err
 			},
 			func(err error) bool { return errors.Is(err, ErrOptions) },
 		},
 		"restore of another file": {
 			func(dir string) error {
-				_, err := Restore(dir, strings.NewReader(notABackup), 0, 0)
+				_, err := Restore(dir, strings.NewReader(notABackup), Restoration{})
 				return err
 			},
 			func(err error) bool { return err != nil && strings.Contains(err.Error(), "not a dlm backup") },

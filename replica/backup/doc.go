@@ -13,10 +13,10 @@
 //	+-------+-------+-----+---------------+--------+-------+------+-------+------------+
 //	| magic |version| CRC | cluster id 16 | member | index | term | stamp | last token |
 //	+-------+-------+-----+---------------+--------+-------+------+-------+------------+
-//	 72      80           88            96         104     112     128
-//	+-------+------------+-------------+----------+-------+-------+
-//	| files | file bytes | state bytes | sessions | locks | zeros |
-//	+-------+------------+-------------+----------+-------+-------+
+//	 72      80           88            96         104     112           120           128
+//	+-------+------------+-------------+----------+-------+-------------+-------------+
+//	| files | file bytes | state bytes | sessions | locks | longest TTL | its session |
+//	+-------+------------+-------------+----------+-------+-------------+-------------+
 //
 //	 0        4      8     12
 //	+--------+------+-----+----------------+
@@ -30,6 +30,8 @@
 // The header's CRC covers its 128 bytes, with the CRC field set to zero. A frame's CRC-32C covers
 // its file offset (8 bytes), length, kind and payload, which locates any corruption. The SHA-256
 // covers the whole file. Nothing follows the end frame, and a file without one is truncated.
+//
+// Releases before 0.13 write zeros in the header's last two fields, and ignore them.
 //
 // A later version must keep this header, the frames' layout and the end frame. Released programs rely
 // on them to check and keep a backup that they cannot decode (VerifyChecksums).
