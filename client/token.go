@@ -243,7 +243,7 @@ func (c *Client) newToken(ctx context.Context, who, suffix string) (token string
 	token = wire.TokenPrefix + base64.RawURLEncoding.EncodeToString(random[:])
 	today := time.Now().UTC().Format(time.DateOnly)
 	line := fmt.Sprintf("%s token %x # made %s%s\n", acl.Quote(who), sha256.Sum256([]byte(token)), today, suffix)
-	return token, c.changeRights(ctx, func(text string) (string, error) {
+	return token, c.EditRights(ctx, func(text string) (string, error) {
 		if text != "" && !strings.HasSuffix(text, "\n") {
 			text += "\n"
 		}
@@ -260,7 +260,7 @@ func (c *Client) WithdrawToken(ctx context.Context, which, why string) (err erro
 	// If the permissions would exceed their size limit, retry without the reason: servers reserve
 	// space to mark every token as revoked.
 	for _, reason := range []string{why, ""} {
-		err = c.changeRights(ctx, func(text string) (string, error) {
+		err = c.EditRights(ctx, func(text string) (string, error) {
 			text, found := acl.Withdraw(text, which, reason)
 			if found == 0 {
 				return "", fmt.Errorf("client: withdraw the access token of %q: %w: no valid token matches",
@@ -273,22 +273,4 @@ func (c *Client) WithdrawToken(ctx context.Context, which, why string) (err erro
 		}
 	}
 	return err
-}
-
-// changeRights edits the permissions with compare-and-swap, and retries after a concurrent change.
-func (c *Client) changeRights(ctx context.Context, change func(string) (string, error)) error {
-	for tries := 1; ; tries++ {
-		now, err := c.Rights(ctx)
-		if err != nil {
-			return err
-		}
-		text, err := change(now.GetText())
-		if err != nil {
-			return err
-		}
-		err = c.SetRights(ctx, now.GetVersion(), text)
-		if !errors.Is(err, ErrNotFound) || tries == 10 {
-			return err
-		}
-	}
 }

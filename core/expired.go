@@ -11,29 +11,21 @@ import (
 // instead of ever releasing.
 const expiredKept = 1024
 
-// expiredHolds lists, by session, the holds that reached their hold limit and that the client has
-// not released since, oldest first.
-//
-// Only reads use it. It does not affect Apply, and is not part of snapshots or hashes. A restored
-// table starts with the losses that its sessions remember, so it may report a released hold
-// again until the client repeats the release.
-type expiredHolds map[uint64][]*dlmv1.Loss
+// expiredHolds lists a session's holds that reached their hold limit, and that the client has not
+// released since, oldest first. Only reads use it, so it does not affect Apply.
+type expiredHolds []*dlmv1.Loss
 
 // add records a loss if a hold limit caused it.
-func (x expiredHolds) add(session uint64, l *dlmv1.Loss) {
+func (x *expiredHolds) add(l *dlmv1.Loss) {
 	if l.Reason == dlmv1.Reason_REASON_HOLD_LIMIT {
-		all := append(x[session], l)
-		x[session] = all[max(0, len(all)-expiredKept):]
+		all := append(*x, l)
+		*x = all[max(0, len(all)-expiredKept):]
 	}
 }
 
 // released forgets a hold, if it is listed.
-func (x expiredHolds) released(session uint64, lock string, token uint64) {
-	isHold := func(l *dlmv1.Loss) bool { return l.Token == token && l.Lock == lock }
-	x[session] = slices.DeleteFunc(x[session], isHold)
-	if len(x[session]) == 0 {
-		delete(x, session)
-	}
+func (x *expiredHolds) released(lock string, token uint64) {
+	*x = slices.DeleteFunc(*x, func(l *dlmv1.Loss) bool { return l.Token == token && l.Lock == lock })
 }
 
 // listExpiring answers a ListHolds with `expiring`: it returns the session's losses, and the valid hold
@@ -55,7 +47,7 @@ func (c *Core) listExpiring(a *dlmv1.ReadAnswer, s *session) {
 		a.Holds = []*dlmv1.Hold{holdMessage(first)}
 	}
 	bytes := 0
-	for _, l := range append(s.unacknowledgedLosses(), c.sessions.expired[s.id]...) {
+	for _, l := range append(s.unacknowledgedLosses(), s.expired...) {
 		bytes += len(l.Lock) + len(l.Why) + 32
 		if bytes > responseBytes {
 			a.More = true

@@ -28,7 +28,7 @@ func TestFirstPermissions(t *testing.T) {
 		}
 		for _, c := range []*Core{first, restored} {
 			for verb := range permission.Verbs {
-				if !may(c, operator, verb) || may(c, "cron", verb) != (verb != "operate") || may(c, "", verb) {
+				if !may(c, operator, verb) || may(c, "cron", verb) || may(c, "", verb) {
 					t.Errorf("%s under\n%s", verb, text)
 				}
 			}
@@ -83,6 +83,59 @@ func TestFirstRulesWithoutCredentials(t *testing.T) {
 		p.open("")
 		if a := p.ask("", "", setRightsTo(0, row.text)); (a.GetReason() == dlmv1.Reason_REASON_OK) != row.allowed {
 			t.Errorf("version %d, %q: %v", row.version, row.text, a)
+		}
+	}
+}
+
+func TestNeedsCertificate(t *testing.T) {
+	const today = 1_800_000_000_000 // in 2027
+	token := "ci token " + TokenHash("one")
+	for text, want := range map[string]bool{
+		"":                                    false,
+		token:                                 false,
+		"admin operate":                       true,
+		"admin operate\n* acquire *":          true,
+		"admin operate\n" + token:             true,
+		"ci operate\n" + token:                false,
+		"admin operate\n* read a\n" + token:   false,
+		"ci operate\n" + token + " withdrawn": true,
+		"@oidc:ci:job operate\n" + token:      true,
+		"ci operate\n" + token + " # @expires=2020-01-01": true,
+		"ci operate\n" + token + " # @expires=2090-01-01": false,
+	} {
+		c, err := New(Config{Permissions: text})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.NeedsCertificate(today); got != want {
+			t.Errorf("got %v for\n%s", got, text)
+		}
+	}
+}
+
+func TestDenialNamesTheCommand(t *testing.T) {
+	c, err := New(Config{Permissions: "admin operate\nbob read a\n"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, n := range map[string]permission.Need{
+		"bob acquire db":     {Verb: permission.Acquire, Name: "db"},
+		"bob operate":        {Verb: permission.Operate},
+		"bob read 'web/*'":   {Verb: permission.Read, Name: "web/", Prefix: true},
+		"bob append '$(id)'": {Verb: permission.Append, Name: "$(id)"},
+		"-- bob share --yes": {Verb: permission.Share, Name: "--yes"},
+		"bob acquire NAME":   {Verb: permission.Acquire, Name: "*"},
+		"bob revoke NAME":    {Verb: permission.Revoke, Name: "a\u202eb"},
+		"bob pools NAME":     {Verb: permission.Pools, Name: `a\'; id; '`},
+	} {
+		if got := c.authorize("bob", n).detail.String(); !strings.HasSuffix(got, ": dlm rights add "+want) {
+			t.Errorf("got %q, want the command for %s", got, want)
+		}
+	}
+	for who, want := range map[string]string{"carol": "carol", "*": "WHO", "@ops": "WHO", "Ann Lee": "'Ann Lee'"} {
+		got := c.authorize(who, permission.Need{Verb: permission.Any}).detail.String()
+		if !strings.HasSuffix(got, ": dlm rights add "+want+" acquire,append NAME") {
+			t.Errorf("%q is told %q", who, got)
 		}
 	}
 }

@@ -24,5 +24,5 @@ func (c *Core) Knows(workload string) bool {
 	if c.sessions.usage[permission.ClientName(workload)] != nil {
 		return true
 	}
-	return c.restricted() && c.permissions.table.AllowingLine(workload, permission.Need{Verb: permission.Any}) > 0
+	return c.Restricted() && c.permissions.table.AllowingLine(workload, permission.Need{Verb: permission.Any}) > 0
 }

@@ -81,6 +81,9 @@ func (s *Server) why() error {
 	if text := s.stall.text.Load(); text != nil {
 		return status.Error(codes.Unavailable, *text)
 	}
+	if s.lockout.active.Load() {
+		return errLockout
+	}
 	v := s.router.View()
 	if v != nil && v.Leader == 0 {
 		return s.diagnosis.err()

@@ -192,7 +192,10 @@ func TestBootstrapUnderTLSNamesTheOperator(t *testing.T) {
 	if _, err := cron.Bootstrap(timeout(t), "test", 0); !errors.Is(err, client.ErrExists) {
 		t.Errorf("a second bootstrap: %v", err)
 	}
-	_, err = cron.TryLock(timeout(t), "job")
+	if _, err := cron.TryLock(timeout(t), "job"); !errors.Is(err, client.ErrDenied) {
+		t.Errorf("another certificate takes a lock: %v", err)
+	}
+	_, err = admin.TryLock(timeout(t), "job")
 	check(t, err)
 	if err := cron.Backup(timeout(t), io.Discard, 0); !errors.Is(err, client.ErrDenied) {
 		t.Errorf("another certificate takes a backup: %v", err)

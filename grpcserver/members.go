@@ -83,6 +83,13 @@ func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersR
 	return nil, status.Error(codes.FailedPrecondition, err.Error())
 }
 
+// auditJoin logs every new member. A removed one that joins again has a new ID, so the leader cannot
+// tell it from any other server that has the members' credential.
+func (s *Server) auditJoin(m *dlmv1.Member) {
+	s.opts.Logger.Warn("a server has joined the cluster", "audit", "members",
+		"member", memberid.Format(m.GetId()), "name", audit.Clip(m.GetName()), "address", audit.Clip(m.GetAddress()))
+}
+
 // mayOperate refuses those who have no right to what the log does not see: backups, and changes of the members.
 func (s *Server) mayOperate(ctx context.Context, what string) error {
 	a, err := service{Server: s}.Query(ctx, &dlmv1.Read{Op: &dlmv1.Read_GetRights{GetRights: &dlmv1.GetRights{Verb: "operate"}}})
@@ -90,7 +97,7 @@ func (s *Server) mayOperate(ctx context.Context, what string) error {
 		return err
 	}
 	s.audit.Denied(listener.Caller(ctx), fmt.Sprintf("%q lacks the operate permission to %s", a.GetWho(), what))
-	return status.Errorf(codes.PermissionDenied, "%q lacks the operate permission", a.GetWho())
+	return status.Error(codes.PermissionDenied, a.GetDetail())
 }
 
 // Found implements the RPC. It returns when every server that Join names durably belongs to the new

@@ -127,6 +127,7 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 		MemberID:      self.GetId(),
 		Version:       o.Version,
 		VersionLimit:  limit,
+		Operator:      o.TLS.operator(),
 		InflightBytes: testhook.InflightBytes(o.Dir),
 		SnapshotBytes: o.SnapshotBytes,
 		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,
@@ -135,7 +136,7 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 		ObserveRollback: func(err error) { o.Logger.Warn("possible rollback", "error", err) },
 
 		Observe: s.observe, ObserveDispute: s.warnDispute, ObserveRepair: s.logRepair, ObserveDiskMove: s.tellMove,
-		ObserveDemotion: s.logDemotion,
+		ObserveDemotion: s.logDemotion, ObserveJoin: s.auditJoin,
 		ObserveRejection: func(source uint64, why error) {
 			o.Logger.Warn("rejected a download", "source", memberid.Format(source), "error", why)
 		},

@@ -55,7 +55,7 @@ func issue(t testing.TB, dir string, r certs.Request) certs.Paths {
 func serverTLS(t testing.TB, dir string) *TLS {
 	t.Helper()
 	p := issue(t, dir, certs.Request{Name: "server", Hosts: []string{"localhost"}})
-	return &TLS{Cert: p.Cert, Key: p.Key, ClientCA: filepath.Join(dir, "ca.crt")}
+	return &TLS{Cert: p.Cert, Key: p.Key, ClientCA: filepath.Join(dir, "ca.crt"), Operator: "alice"}
 }
 
 // Each client that may not connect hears why, over both transports, and nothing of what it asks takes effect. One that may works as ever.

@@ -108,6 +108,9 @@ func (n *Node) pruneMemberState() {
 	m := &n.members
 	for _, id := range sortedKeys(m.joining) {
 		if isMember(m.conf, id) {
+			if n.cfg.ObserveJoin != nil {
+				n.cfg.ObserveJoin(m.joining[id])
+			}
 			delete(m.joining, id)
 			m.addedAt[id] = n.now
 		}

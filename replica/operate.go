@@ -87,5 +87,8 @@ func (n *Node) Group() []*dlmv1.MemberInfo {
 	view := n.placementView()
 	members := n.roster().describe(n.now, view, n.newReport(), n.disputed())
 	n.markStall(members, view)
+	for _, m := range members {
+		m.HoldsFormatBack = n.holdsVersionBack(m.GetMember().GetId())
+	}
 	return members
 }

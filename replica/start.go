@@ -87,6 +87,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 	}
 	n.front = frontend.New(frontend.Config{
 		EntryBytes:      cfg.EntryBytes,
+		Operator:        cfg.Operator,
 		MaxPending:      cfg.MaxPending,
 		MaxPendingBytes: cfg.MaxPendingBytes,
 		ReadSlice:       cfg.ReadSlice,

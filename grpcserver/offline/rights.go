@@ -16,3 +16,6 @@ func CheckLockout(current, next, who, token string) error {
 
 // IgnoredQuotas returns the quotas that can never apply in a text that is to replace the current one.
 func IgnoredQuotas(text, current string) []acl.Problem { return core.IgnoredQuotas(text, current) }
+
+// WithoutRules returns those clients to which a valid text of permissions gives no permission at all.
+func WithoutRules(text string, clients []string) []string { return core.WithoutRules(text, clients) }

@@ -8,7 +8,7 @@ import (
 // NarrowerThanEverybody returns the rules that a text adds beside an unchanged [Everybody], although that
 // line already allows their clients as much. Rules only add, so these restrict nobody.
 func NarrowerThanEverybody(before, after string) (narrower []Line) {
-	if !statements(before)[Everybody] || !statements(after)[Everybody] {
+	if !AllowsEverybody(before) || !AllowsEverybody(after) {
 		return nil
 	}
 	roles := Roles(Lines(after))

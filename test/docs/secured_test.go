@@ -29,7 +29,7 @@ func newSite(t *testing.T, tls bool) *site {
 	s.Cluster = &rig.Cluster{Addresses: addresses, Command: func(member int) *exec.Cmd {
 		cmd := exec.Command(filepath.Join(s.dir, "bin", "dlm-server"), rig.MemberArgs("data", addresses, member)...)
 		if cmd.Dir = rig.MemberDir(s.dir, member); s.tls {
-			cmd.Args = append(cmd.Args, "--tls-cert", "server.crt", "--tls-key", "server.key", "--tls-client-ca", "ca.crt")
+			cmd.Args = append(cmd.Args, "--tls-cert", "server.crt", "--tls-key", "server.key", "--tls-client-ca", "ca.crt", "--operator", "alice")
 		}
 		if s.secret {
 			cmd.Args = append(cmd.Args, "--peer-secret", "secret")

@@ -10,13 +10,13 @@ import (
 // member who has only the three files that the operator hands out.
 func (g guide) teams() {
 	needsPrograms(g.t, "curl", "jq")
-	if len(g.transcripts) != 5 {
+	if len(g.transcripts) != 6 {
 		g.t.Fatalf("%s has %d console blocks: say who runs each", g.page, len(g.transcripts))
 	}
 	setUp, use, withdraw := g.transcripts[:2], g.transcripts[2:4], g.transcripts[4:]
 
 	s := newSite(g.t, true)
-	s.run("printf '%s\\n' 'alice operate' '" + acl.Everybody + "' >first.txt; dlm rights set first.txt --yes")
+	s.run("printf '%s\\n' 'alice operate' 'alice acquire,append *' >first.txt; dlm rights set first.txt --yes")
 	local := strings.NewReplacer(
 		"a.example:50051", s.Addresses[0],
 		"b.example:50051", s.Addresses[1],
@@ -37,5 +37,6 @@ func (g guide) teams() {
 		member.follow(g.page, []string{local.Replace(transcript)})
 	}
 
+	operator.run("{ dlm rights; echo '" + acl.Everybody + "'; } | dlm rights set -") // as in an older cluster
 	operator.follow(g.page, withdraw)
 }

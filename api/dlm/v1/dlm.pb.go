@@ -7059,8 +7059,11 @@ type MemberInfo struct {
 	// The earlier release, such as "0.11", for whose sake this member keeps the cluster from writing a newer
 	// format. Empty without the server's flag --compatible-with, or if the data is already newer.
 	CompatibleWith string `protobuf:"bytes,21,opt,name=compatible_with,json=compatibleWith,proto3" json:"compatible_with,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The cluster writes an older format than the leader could, and this member has not lately reported
+	// that it allows a newer one.
+	HoldsFormatBack bool `protobuf:"varint,22,opt,name=holds_format_back,json=holdsFormatBack,proto3" json:"holds_format_back,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *MemberInfo) Reset() {
@@ -7238,6 +7241,13 @@ func (x *MemberInfo) GetCompatibleWith() string {
 		return x.CompatibleWith
 	}
 	return ""
+}
+
+func (x *MemberInfo) GetHoldsFormatBack() bool {
+	if x != nil {
+		return x.HoldsFormatBack
+	}
+	return false
 }
 
 // DownloadProgress describes a member's download. The total is 0 at first, then the snapshot's size,
@@ -8963,7 +8973,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x1a\n" +
 	"\bchecksum\x18\x04 \x01(\rR\bchecksum\x12\x0e\n" +
-	"\x02id\x18\x05 \x01(\x04R\x02id\"\xaf\x05\n" +
+	"\x02id\x18\x05 \x01(\x04R\x02id\"\xdb\x05\n" +
 	"\n" +
 	"MemberInfo\x12&\n" +
 	"\x06member\x18\x01 \x01(\v2\x0e.dlm.v1.MemberR\x06member\x12\x14\n" +
@@ -8989,7 +8999,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\rstalled_nanos\x18\x12 \x01(\x04R\fstalledNanos\x12\x18\n" +
 	"\alagging\x18\x13 \x01(\bR\alagging\x124\n" +
 	"\bdownload\x18\x14 \x01(\v2\x18.dlm.v1.DownloadProgressR\bdownload\x12'\n" +
-	"\x0fcompatible_with\x18\x15 \x01(\tR\x0ecompatibleWithB\x0f\n" +
+	"\x0fcompatible_with\x18\x15 \x01(\tR\x0ecompatibleWith\x12*\n" +
+	"\x11holds_format_back\x18\x16 \x01(\bR\x0fholdsFormatBackB\x0f\n" +
 	"\r_silent_nanos\"Z\n" +
 	"\x10DownloadProgress\x12%\n" +
 	"\x0ereceived_bytes\x18\x01 \x01(\x04R\rreceivedBytes\x12\x1f\n" +

@@ -6048,6 +6048,18 @@ func (m *MemberInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.HoldsFormatBack {
+		i--
+		if m.HoldsFormatBack {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xb0
+	}
 	if len(m.CompatibleWith) > 0 {
 		i -= len(m.CompatibleWith)
 		copy(dAtA[i:], m.CompatibleWith)
@@ -9736,6 +9748,9 @@ func (m *MemberInfo) SizeVT() (n int) {
 	l = len(m.CompatibleWith)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.HoldsFormatBack {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -25836,6 +25851,26 @@ func (m *MemberInfo) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 			}
 			m.CompatibleWith = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 22:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HoldsFormatBack", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HoldsFormatBack = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -37,9 +37,13 @@ func TestBootstrapAloneUnderTLS(t *testing.T) {
 		exits 1 as admin members bootstrap --expect 3
 		as admin members bootstrap
 		as cron members bootstrap
+		exits 76 as cron lock a -- true
+		as admin lock a -- true
+		as admin rights add cron acquire a
 		as cron lock a -- echo it runs
 		exits 76 as cron backup -
 		as admin rights`,
-		"has no --join", "bootstrapped cluster", "only your certificate's name may operate it", "nothing to do", "it runs",
-		`"cron" lacks the operate permission`, "# version 1", "admin operate\n* acquire,append,revoke,pools *\n")
+		"has no --join", "bootstrapped cluster", "nothing to do", "dlm rights add cron acquire,append NAME", "it runs",
+		`"cron" lacks the operate permission; an operator can add a rule: dlm rights add cron operate`,
+		"admin operate\nadmin acquire,append *\ncron acquire a\n# version 2")
 }

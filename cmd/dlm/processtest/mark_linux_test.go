@@ -168,7 +168,10 @@ func TestMarkUnderPermissions(t *testing.T) {
 	}
 	_, stop := startServerOn(t, data) // a cluster that is older than its TLS has no permissions
 	stop()
-	addr, _ := startServerOn(t, data, func(o *grpcserver.Options) { o.TLS = serverTLS(filepath.Join(dir, "certs")) })
+	addr, _ := startServerOn(t, data, func(o *grpcserver.Options) {
+		o.TLS = serverTLS(filepath.Join(dir, "certs"))
+		o.TLS.Operator = "ops"
+	})
 	wantOutput(t, addr, `export C=`+dir+`/certs; export DLM_CA=$C/ca.crt DLM_CERT=$C/ops.crt DLM_KEY=$C/ops.key
 		`+withLab+withMarks+`
 		printf 'ops operate\nci acquire phones\n' | dlm rights set - --yes

@@ -49,9 +49,9 @@ code=$?; kill $a $b; wait; exit $code`
 		{locks + "--readable de" + names, 0, "LOCK\ndeploy/web\nend"},
 		{locks + "--readable billing/", 0, "no readable lock"},
 		{locks + "--readable --watch --interval 100ms | head -n 1", 0, "2 locks"},
-		{locks, exitRefused, "lacks the read permission for all names; 'dlm locks --readable'"},
+		{locks, exitRefused, "dlm rights add team read '*'\n'dlm locks --readable'"},
 		{locks + "--deadlock", exitRefused, "without reading all locks"},
-		{locks + "--deadlock", exitRefused, "add --readable"},
+		{locks + "--deadlock", exitRefused, "Add --readable"},
 		{"second=secret\n" + searchCycle, 0, `"deadlock": false`},
 		{"second=deploy/b\n" + searchCycle, 1, "break the cycle with 'dlm revoke deploy/"},
 	} {

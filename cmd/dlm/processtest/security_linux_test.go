@@ -23,7 +23,10 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 	data := t.TempDir()
 	_, stop := startServerOn(t, data)
 	stop()
-	addr, _ := startServerOn(t, data, func(o *grpcserver.Options) { o.TLS = serverTLS(filepath.Join(dir, "certs")) })
+	addr, _ := startServerOn(t, data, func(o *grpcserver.Options) {
+		o.TLS = serverTLS(filepath.Join(dir, "certs"))
+		o.TLS.Operator = "alice"
+	})
 	as := func(who string) string {
 		return "export DLM_CA=certs/ca.crt DLM_CERT=certs/" + who + ".crt DLM_KEY=certs/" + who + ".key\n"
 	}
@@ -41,10 +44,14 @@ dlm certs ca --dir other; dlm certs issue alice --dir other`
 
 		{"a client", as("bob") + `dlm acquire web/1 --ttl 5m --export >bob.sh`, 0, ""},
 		{"who it is", as("alice") + "dlm locks", 0, "bob: "},
-		{"the first rights", "printf '@web = bob\n@web acquire,append web/*\nalice operate\n' >rights\n" + as("alice") + "dlm rights set rights", exitUsage, "These clients have sessions: bob"},
-		{"are not there", as("carol") + "dlm lock db --value x -- true && dlm rights", 0, "no permissions are set"},
-		{"an empty file", as("alice") + "dlm rights set /dev/null", exitUsage, "may still do everything"},
-		{"by one who would be shut out", as("carol") + "dlm rights set rights --yes", exitRefused, `remove your operate permission as "carol"`},
+		{"the first rights", "printf '@web = bob\n@web acquire,append web/*\nalice operate\n' >rights\n" + as("alice") + "dlm rights set rights", exitUsage, "every client that they do not name loses access"},
+		{"are not there", as("carol") + "dlm lock db --value x -- true\n" + as("alice") + "dlm rights", 0, "no permissions are set"},
+		{"another certificate sets none", as("carol") + "dlm rights add carol operate --yes", exitRefused, "DLM_SERVER_OPERATOR"},
+		{"nor limits", as("carol") + "dlm limits set files 7", exitRefused, `only the certificate "alice" may operate`},
+		{"and takes no backup", as("carol") + "dlm backup stolen", exitRefused, "DLM_SERVER_OPERATOR"},
+		{"the first rule", as("alice") + "dlm rights add carol read x", exitUsage, "loses access, including bob.\nNothing was changed"},
+		{"an empty file", as("alice") + "dlm rights set /dev/null", exitUsage, "may still use all locks and files"},
+		{"by one who would be shut out", as("alice") + "echo carol operate | dlm rights set - --yes", exitRefused, `remove your operate permission as "alice"`},
 		{"confirmed", as("alice") + "dlm rights set rights --yes && dlm rights", 0, "# version 1"},
 		{"a stranger", as("carol") + "dlm acquire web/1 --ttl 30s --try", exitRefused, `"carol" has no permissions`},
 		{"reads nothing", as("carol") + "dlm locks web/", exitRefused, "lacks the read permission"},

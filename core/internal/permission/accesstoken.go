@@ -116,3 +116,11 @@ func (t *Table) HasOperatorToken() bool {
 		return !a.Withdrawn && a.expires == 0 && t.AllowingLine(a.Who, Need{Verb: Operate}) > 0
 	})
 }
+
+// HasUsableToken reports whether a token that is neither withdrawn nor expired has any permission.
+func (t *Table) HasUsableToken(unixMillis uint64) bool {
+	return slices.ContainsFunc(t.Tokens.order, func(a *AccessToken) bool {
+		valid := !a.Withdrawn && !HasPassed(a.expires, unixMillis)
+		return valid && t.AllowingLine(a.Who, Need{Verb: Any}) > 0
+	})
+}

@@ -170,7 +170,8 @@ func (v *Verifier) admit(ctx context.Context, t *Token) error {
 			return err
 		}
 		if !known {
-			return fmt.Errorf("%q has no permissions; an operator must name it, or a prefix of it, with 'dlm rights'", name)
+			return fmt.Errorf("%q has no permissions; an operator can add a rule: %s",
+				name, acl.AddCommand(name, "acquire,append", acl.AnyName))
 		}
 	}
 

@@ -31,6 +31,8 @@ type Host interface {
 	// BulkWindow returns how many bytes of large requests in flight keep further ones waiting.
 	BulkWindow() int
 
+	// WriteVersion returns the version of the batches that the leader writes.
+	WriteVersion() uint64
 	// Applied returns the index of the last applied entry.
 	Applied() uint64
 	// Stamp returns the current cluster time.
@@ -52,12 +54,13 @@ type Host interface {
 	EndBackup(reason dlmv1.Reason, detail string)
 }
 
-// Config holds the front end's limits. replica.Config documents them and sets their defaults.
+// Config holds the front end's settings. replica.Config documents them and sets their defaults.
 type Config struct {
 	EntryBytes                        uint64
 	MaxPending, ReadSlice, ReadWindow int
 	MaxPendingBytes                   int
 	MaxWait, KeepAliveDelay           time.Duration
+	Operator                          string
 }
 
 // Frontend is the client side of one member. It is not safe for concurrent use.

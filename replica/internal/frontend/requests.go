@@ -324,8 +324,8 @@ func (f *Frontend) receiveRequest(now time.Duration, id uint64, r *dlmv1.Request
 		return
 	}
 	reason, detail := f.host.Admit(r)
-	if reason == dlmv1.Reason_REASON_UNSUPPORTED {
-		f.queueUnsupported(id, r)
+	if reason == dlmv1.Reason_REASON_UNSUPPORTED || f.whyMayNotSend(by.Caller, r) != "" {
+		f.queueRejection(id, r)
 		return
 	}
 	if reason != dlmv1.Reason_REASON_OK {

@@ -17,7 +17,6 @@ type versionChecker struct {
 	allowed   []uint64      // the same, of any incarnation so far
 	index     uint64        // of the newest entry
 	written   uint64        // the newest in the log
-	writtenAt time.Duration // when a batch was last applied
 	changedAt time.Duration // the last upgrade or the end of the faults, whichever is later
 }
 
@@ -42,7 +41,7 @@ func watchVersions(s *Suite) {
 		if c.written != 0 && e.Output.Version > c.written {
 			s.Count("a group goes on with a newer version")
 		}
-		c.written, c.writtenAt = max(c.written, e.Output.Version), s.Now()
+		c.written = max(c.written, e.Output.Version)
 	})
 }
 
@@ -57,11 +56,11 @@ func (c *versionChecker) checkLimits(s *Suite, e observe.Entry) {
 	}
 }
 
-// CheckVersion requires that a cluster writes the newest version that all members support, if it has
-// written anything since it could know that.
+// CheckVersion requires that a cluster has logged the newest version that all members support, once it
+// could know that. It needs no request for it.
 func (s *Suite) CheckVersion() {
 	c := s.versions
-	if len(s.Servers) == 1 || c.writtenAt < c.changedAt+upgradeNoticedWithin {
+	if s.Now() < c.changedAt+upgradeNoticedWithin {
 		return
 	}
 	s.Checked("G5 versions")

@@ -424,7 +424,9 @@ type GroupClient interface {
 	// ID that never belonged to a member fails with NOT_FOUND.
 	ChangeMembers(ctx context.Context, in *v1.ChangeMembersRequest, opts ...grpc.CallOption) (*v1.ChangeMembersAnswer, error)
 	// Found bootstraps a cluster from this server and those that it was started to join. It fails with
-	// FAILED_PRECONDITION unless all of them respond and all of their data directories are empty.
+	// FAILED_PRECONDITION unless all of them respond and all of their data directories are empty. It fails
+	// with ALREADY_EXISTS if one of them has a cluster. A server that is not among those that it joins
+	// refuses, and sets the trailer dlm-only-joins.
 	Found(ctx context.Context, in *v1.FoundRequest, opts ...grpc.CallOption) (*v1.FoundAnswer, error)
 }
 
@@ -467,7 +469,9 @@ type GroupServer interface {
 	// ID that never belonged to a member fails with NOT_FOUND.
 	ChangeMembers(context.Context, *v1.ChangeMembersRequest) (*v1.ChangeMembersAnswer, error)
 	// Found bootstraps a cluster from this server and those that it was started to join. It fails with
-	// FAILED_PRECONDITION unless all of them respond and all of their data directories are empty.
+	// FAILED_PRECONDITION unless all of them respond and all of their data directories are empty. It fails
+	// with ALREADY_EXISTS if one of them has a cluster. A server that is not among those that it joins
+	// refuses, and sets the trailer dlm-only-joins.
 	Found(context.Context, *v1.FoundRequest) (*v1.FoundAnswer, error)
 	mustEmbedUnimplementedGroupServer()
 }

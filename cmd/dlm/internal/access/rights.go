@@ -27,8 +27,10 @@ func NewRights(g *cli.Globals) *cobra.Command {
 		Long: `Prints the cluster's permissions (its access control list) in the format that 'dlm rights set'
 reads.
 
-Without rules, every client that can connect may do everything, except that an access token may not
-operate. Otherwise, anything that no rule allows is denied. A new cluster under TLS starts with rules.
+Anything that no rule allows is denied. A new cluster under TLS starts with rules for the client that
+has bootstrapped it, and 'dlm rights add' adds more. In a cluster without any rule, every client may do
+everything but operate. Only the certificate admin (the server's --operator) may do that, or without TLS
+a client without a token.
 
   @deploy = ci bob                     # a role and its members
   @deploy  acquire,append  deploy/*    # a trailing * matches a prefix
@@ -58,7 +60,7 @@ It has only the permissions that name it: neither * nor the absence of rules adm
 				}
 				if r == nil {
 					return printLines(cmd.OutOrStdout(),
-						"# no permissions are set: every client that can connect may do everything")
+						"# no permissions are set: every client that can connect may use all locks and files")
 				}
 				text := r.GetText()
 				if text != "" && !strings.HasSuffix(text, "\n") {
@@ -72,7 +74,7 @@ It has only the permissions that name it: neither * nor the absence of rules adm
 			})
 		},
 	}
-	cmd.AddCommand(newRightsSet(g), newRightsTest(g), newRightsToken(g), newRightsWithdraw(g))
+	cmd.AddCommand(newRightsAdd(g), newRightsSet(g), newRightsTest(g), newRightsToken(g), newRightsWithdraw(g))
 	return cmd
 }
 
@@ -133,7 +135,7 @@ Exits with 0 if the operation is allowed and with 76 if it is denied.`,
 					case !r.Allowed:
 						fmt.Fprintln(w, "denied: no line allows it")
 					case r.Line == 0:
-						fmt.Fprintln(w, "allowed: no permissions are set, so every client may do everything")
+						fmt.Fprintln(w, "allowed: the cluster has no rules")
 					default:
 						fmt.Fprintf(w, "allowed by line %d\n", r.Line)
 					}

@@ -14,6 +14,8 @@ import (
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/internal/human"
+	"dlm/grpcserver/offline"
+	"dlm/internal/acl"
 )
 
 func newRightsToken(g *cli.Globals) *cobra.Command {
@@ -25,8 +27,8 @@ func newRightsToken(g *cli.Globals) *cobra.Command {
 		Long: `Creates an access token and prints it. The token cannot be shown again, because the cluster stores
 only its hash, as a line of the permissions.
 
-A client that presents it is authenticated as NAME, as if it had a certificate with that name. Revoke it
-with 'dlm rights withdraw'.
+A client that presents it is authenticated as NAME, as if it had a certificate with that name. Give
+NAME its permissions with 'dlm rights add', and revoke the token with 'dlm rights withdraw'.
 
 With --expires, the token cannot start new work after that time. Its client keeps its locks and its
 places in queues. 'dlm rights' shows the date.
@@ -47,7 +49,13 @@ sends it only over TLS (--ca) or to the local machine.`,
 				out = f
 			}
 			var token, until string
+			var lacksRule bool
 			err := g.Call(func(ctx context.Context, c *client.Client) (err error) {
+				rights, err := c.Rights(ctx)
+				if err != nil {
+					return err
+				}
+				lacksRule = acl.Restricts(rights.GetText()) && len(offline.WithoutRules(rights.GetText(), args)) > 0
 				if lifetime == 0 {
 					token, err = c.NewToken(ctx, args[0])
 					return err
@@ -67,6 +75,10 @@ sends it only over TLS (--ca) or to the local machine.`,
 				hash := sha256.Sum256([]byte(token)) // the name would also revoke the client's other tokens
 				g.Notef("created an access token for the client %s%s; 'dlm rights withdraw %x' revokes it",
 					human.Printable(args[0]), until, hash[:6])
+			}
+			if err == nil && lacksRule {
+				fmt.Fprintf(cmd.ErrOrStderr(), "dlm: the token can do nothing until %s has a rule: %s\n",
+					human.Printable(args[0]), acl.AddCommand(args[0], "acquire,append", acl.AnyName))
 			}
 			return err
 		},

@@ -135,7 +135,7 @@ func meaningsOf(subcommand string) meanings {
 		return writing().with(meanings{Absent: noSlot})
 	case "pools rm":
 		return writing().with(meanings{NotAcquired: "the pool has holders or waiters"})
-	case "rights set", "rights token":
+	case "rights set":
 		return writing().with(meanings{Absent: conflict})
 	case "rights test":
 		return reading().with(meanings{
@@ -143,7 +143,7 @@ func meaningsOf(subcommand string) meanings {
 		})
 	case "rights withdraw":
 		return writing().with(meanings{Absent: "no valid token matches"})
-	case "limits set", "bench":
+	case "limits set", "bench", "rights add", "rights token":
 		return writing()
 	case "backup":
 		return reading().with(meanings{Absent: "--data is " + noDataDir, Damaged: corrupt, Limit: diskFull})

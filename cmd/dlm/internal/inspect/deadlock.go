@@ -51,8 +51,8 @@ func checkDeadlock(g *cli.Globals, out output.Format, readable bool) error {
 		}
 		report, err := deadlock.Confirm(callCtx, func() (*deadlock.Graph, error) { return readWaits(list(callCtx, "")) })
 		if errors.Is(err, client.ErrDenied) && !readable {
-			return fmt.Errorf("cannot tell whether there is a deadlock without reading all locks: %w; "+
-				"add --readable to search those that you may read", err)
+			return fmt.Errorf("cannot tell whether there is a deadlock without reading all locks: %w\n"+
+				"Add --readable to search those that you may read", err)
 		}
 		if err == nil && out == "json" {
 			err = output.WriteJSON(os.Stdout, viewDeadlock(report), "  ")

@@ -94,7 +94,7 @@ read, and misses a cycle that passes through any other.`,
 			return g.WithClient(func(ctx context.Context, c *client.Client) error {
 				found, err := printLocks(ctx, g, out, source(c, prefix), prefix)
 				if errors.Is(err, client.ErrDenied) && !readable && prefix == "" {
-					return fmt.Errorf("%w; 'dlm locks --readable' lists what you may read", err)
+					return fmt.Errorf("%w\n'dlm locks --readable' lists what you may read", err)
 				}
 				if err == nil && !found && prefix != "" && out != "json" {
 					fmt.Fprintf(stdio.Stderr, "dlm: no %s with the prefix %s is in use\n", noun, human.Printable(prefix))

@@ -16,6 +16,7 @@ import (
 	"dlm/cmd/dlm/internal/memberview"
 	"dlm/cmd/dlm/internal/output"
 	"dlm/cmd/internal/human"
+	"dlm/internal/acl"
 	"dlm/internal/memberid"
 )
 
@@ -36,6 +37,8 @@ type StatusView struct {
 	Caller        string `json:"caller" doc:"the name under which you are authenticated; empty if you are not"`
 
 	QuietSecs float64 `json:"quiet_seconds,omitempty" doc:"how much longer a restored or recovered cluster grants no locks"`
+
+	OpenToAll bool `json:"open_to_all,omitempty" doc:"for an operator: a rule lets every authenticated client do everything but operate"`
 
 	Members           []memberview.Member `json:"members" doc:"all members, including the leader"`
 	ToleratedFailures int                 `json:"tolerated_failures" doc:"how many more ready voters may stop without losing quorum"`
@@ -83,6 +86,7 @@ then prints the same output, names the lagging voters on standard error, and exi
 				if err != nil {
 					return err
 				}
+				v.OpenToAll = allowsEverybody(ctx, c)
 				v.Settings = g.Settings()
 				v.Next = memberview.NextStep(v.Members)
 				v.Disputed = memberview.Diverged(v.Members)
@@ -104,6 +108,9 @@ then prints the same output, names the lagging voters on standard error, and exi
 						fmt.Fprintln(w)
 						memberview.Table(w, v.Members)
 					}
+					if v.OpenToAll {
+						fmt.Fprintln(w, "\n"+openToAll)
+					}
 					memberview.PrintAdvice(w, v.Members)
 				})
 				if err == nil && v.Stalled != "" {
@@ -115,4 +122,19 @@ then prints the same output, names the lagging voters on standard error, and exi
 	}
 	out.Add(cmd)
 	return cmd
+}
+
+const openToAll = "The rule '" + acl.Everybody + "' lets every certificate and access token use all locks and files.\n" +
+	"Give each client its own rules, and remove that line; 'dlm help rights set' says how."
+
+// allowsEverybody reports whether the caller may read the permissions, and they have acl.Everybody.
+func allowsEverybody(ctx context.Context, c *client.Client) bool {
+	ctx, cancel := cli.WithDetailTimeout(ctx)
+	defer cancel()
+	// Ask first, because a denied read would leave an audit line.
+	if self, _ := c.TestRight(ctx, "", "operate", ""); self.Line == 0 {
+		return false
+	}
+	rights, _ := c.Rights(ctx)
+	return acl.AllowsEverybody(rights.GetText())
 }

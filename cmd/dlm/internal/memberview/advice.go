@@ -66,6 +66,9 @@ func PrintAdvice(w io.Writer, all []Member) {
 	if limits := versionLimits(all); limits != "" {
 		lines = append(lines, limits)
 	}
+	if held := oldFormat(all); held != "" {
+		lines = append(lines, held)
+	}
 	if next := NextStep(all); next != "" {
 		lines = append(lines, next)
 	}

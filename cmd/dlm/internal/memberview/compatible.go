@@ -21,3 +21,23 @@ func versionLimits(all []Member) string {
 	return "--compatible-with is set on " + strings.Join(limited, ", ") + ".\n" +
 		"You can go back to that release. Features that need newer data stay off until no member has the flag."
 }
+
+// oldFormat names the members that keep the cluster from writing a newer format without that flag, or
+// returns "".
+func oldFormat(all []Member) string {
+	var causes []string
+	for _, v := range all {
+		switch {
+		case !v.HoldsFormatBack || v.CompatibleWith != "":
+		case v.State() == "silent" || v.Version == "":
+			causes = append(causes, v.DisplayName()+" (does not report)")
+		default:
+			causes = append(causes, fmt.Sprintf("%s (runs %s)", v.DisplayName(), human.Printable(v.Version)))
+		}
+	}
+	if len(causes) == 0 {
+		return ""
+	}
+	return "The log format is held back by " + strings.Join(causes, ", ") + ".\n" +
+		"Features and protections that need the new format stay off until every member runs the new release."
+}
