@@ -2,6 +2,7 @@ package container
 
 import (
 	"crypto/x509"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -56,19 +57,31 @@ func (e *engine) once(service string) string {
 	return string(out)
 }
 
-func TestCompose(t *testing.T) {
-	e := newEngine(t)
+// The stories share one image and one network, and each starts without volumes.
+func TestContainers(t *testing.T) {
+	shared := newEngine(t)
+	for name, story := range map[string]func(*engine){"compose": runCompose, "single": runSingle} {
+		t.Run(name, func(t *testing.T) {
+			e := *shared
+			e.T, e.services = t, maps.Clone(shared.services)
+			e.sh("rm -rf volumes/*")
+			story(&e)
+		})
+	}
+}
+
+func runCompose(e *engine) {
 	e.checkWait()
 	roots, err := os.ReadFile(filepath.Join(e.dir, "image/etc/ssl/certs/ca-certificates.crt"))
 	if err != nil || !x509.NewCertPool().AppendCertsFromPEM(roots) {
-		t.Errorf("the image has no system roots (%v)", err)
+		e.Errorf("the image has no system roots (%v)", err)
 	}
 	if e.image.User != "65534:65534" {
-		t.Errorf("the image runs as %q", e.image.User)
+		e.Errorf("the image runs as %q", e.image.User)
 	}
 	members, health := []string{"dlm1", "dlm2", "dlm3"}, e.image.Healthcheck.Test[1:]
 	if e.command("dlm1", health...).Run() == nil {
-		t.Error("the health check passes without a server")
+		e.Error("the health check passes without a server")
 	}
 	up := func() (running []*rig.Server) {
 		e.once("secret")
@@ -101,10 +114,10 @@ func TestCompose(t *testing.T) {
 	running = up()
 	dlm("dlm1", "members --wait 1m --voters 3")
 	if got, want := dlm("dlm1", "cat journal.log"), strings.Join(members, ""); got != want {
-		t.Errorf("the file has %q, want %q", got, want)
+		e.Errorf("the file has %q, want %q", got, want)
 	}
 	if got := e.sh("cat volumes/secret/peer"); got != secret || len(got) < 32 {
-		t.Errorf("the peer secret was %q, and is %q", secret, got)
+		e.Errorf("the peer secret was %q, and is %q", secret, got)
 	}
 
 	// Two volumes are lost: their members must not form an empty cluster.
@@ -116,13 +129,12 @@ func TestCompose(t *testing.T) {
 		e.start(name)
 	}
 	if out := e.once("bootstrap"); !strings.Contains(out, "already exists") {
-		t.Errorf("with one volume left, bootstrap printed %q", out)
+		e.Errorf("with one volume left, bootstrap printed %q", out)
 	}
 }
 
-// The manual's commands for a single container.
-func TestSingleContainer(t *testing.T) {
-	e := newEngine(t)
+// runSingle follows the manual's commands for a single container.
+func runSingle(e *engine) {
 	run := func(flags ...string) *rig.Server {
 		s := e.services["dlm1"]
 		s.Environment, s.Command = nil, flags
@@ -133,14 +145,14 @@ func TestSingleContainer(t *testing.T) {
 		return e.shell("image/bin/dlm --connect-timeout 1m --server " + e.address["dlm1"] + ":50051 " + args)
 	}
 	waitsForBootstrap := func() {
-		t.Helper()
+		e.Helper()
 		for patience := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
 			out, err := e.command("dlm1", "/bin/server", "health").CombinedOutput()
 			if strings.Contains(string(out), "run 'dlm members bootstrap' once") {
 				return
 			}
 			if err == nil || time.Now().After(patience) {
-				t.Fatalf("on an empty volume, the health check says %q (%v)", out, err)
+				e.Fatalf("on an empty volume, the health check says %q (%v)", out, err)
 			}
 		}
 	}

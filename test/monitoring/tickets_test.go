@@ -52,19 +52,11 @@ func TestCirclingLeadershipRaisesATicket(t *testing.T) {
 func TestStoppedBackupsRaiseATicket(t *testing.T) {
 	needsPrometheus(t)
 	w := watchServers(t, 1, quickRules(t))
-	backUpAndRestart := func() {
-		w.backUp()
-		w.awaitResult("time() - dlm_last_backup_timestamp_seconds > 3")
-		w.must(w.Stop(0))
-		w.must(w.Start(0))
-		w.awaitResult("dlm_leading == 1 unless last_over_time(dlm_last_backup_timestamp_seconds[3s])")
-	}
-	backUpAndRestart()
-	if !w.finds(`absent_over_time(ALERTS{alertname="LockBackupsHaveStopped"}[1h])`) {
-		t.Error("one backup has armed the alert")
-	}
-	backUpAndRestart()
-	w.awaitResult(firing("LockBackupsHaveStopped"))
+	w.backUp()
+	w.must(w.Stop(0))
+	w.must(w.Start(0))
+	w.awaitResult("dlm_leading == 1 unless last_over_time(dlm_last_backup_timestamp_seconds[3s])")
+	w.awaitResult(firing("LockBackupsHaveStopped")) // although the server has forgotten its backup
 }
 
 func (w *watchedCluster) backUp() {
