@@ -15,7 +15,7 @@
 //	callers.go, courier.go       HTTP plans: callers whose requests are lost, repeated and delayed
 //	audit.go                     what must hold for those callers
 //	slips.go                     slip plans: --name and --advertise are copied to other machines
-//	mistakes.go                  mistake plans: a forgotten volume, and bootstraps beside a cluster
+//	mistakes*.go                 mistake plans: a forgotten volume, bootstraps beside a cluster, a short wait
 //	snapshots.go                 snapshot plans: all machines are rolled back, and clocks are wrong
 //	downloads.go                 download plans: after a rollback, one member returns too late for the log
 //	jobs.go, jobfaults.go        job plans: work under Lead, and what happens to it

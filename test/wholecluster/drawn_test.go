@@ -134,6 +134,7 @@ func TestDrawnSlips(t *testing.T) {
 }
 
 func TestDrawnMistakes(t *testing.T) {
+	testsize.Slow(t)
 	runPlans(t, mistakePlanOf, "make wholecluster FAMILY=Mistakes", len(mistakes), 3*len(mistakes))
 }
 

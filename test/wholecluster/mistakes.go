@@ -9,9 +9,9 @@ import (
 	"dlm/client"
 )
 
-// In a mistake plan the operator does something that would create a second cluster beside running
-// holders, and corrects it a while later. The servers can detect each of these mistakes, so no exception
-// applies.
+// In a mistake plan the operator does something that would have another cluster grant the locks of
+// running holders, and corrects it a while later. The product can detect each of these mistakes, so no
+// exception applies.
 
 const (
 	actForgetVolume   action = "recreate the only server's container without its volume"

@@ -22,13 +22,23 @@ const (
 )
 
 // restore replaces the cluster by a new one, from a backup or from one member's directory.
-func (w *world) restore(s step) {
+func (w *world) restore(s step) { w.restoreWith(s, nil) }
+
+// waitChoice returns the --wait with which the operator's command has succeeded, given the backup and
+// the directory of the member that survives.
+type waitChoice func(backup []byte, survivor *directory) time.Duration
+
+// restoreWith waits for the longest TTL if choose is nil. Otherwise the backup knows the running job.
+func (w *world) restoreWith(s step, choose waitChoice) {
 	w.settle()
+	if choose != nil {
+		w.takeRunningJob(w.leader)
+	}
 	data := w.backUp()
 	w.pause(2 * time.Second) // these grants are not in the backup
 	hasty := s.variant == besideHolders || s.variant == recoverBesideHolders
 	var how core.Rebirth
-	if hasty {
+	if hasty && choose == nil {
 		w.takeRunningJob(w.leader)
 		how.QuietFor = runningJobTTL
 	}
@@ -38,6 +48,9 @@ func (w *world) restore(s step) {
 		first = w.fleet[0]
 	}
 	survivor := w.next(first).dir
+	if choose != nil {
+		how.QuietFor = choose(data, first.dir)
+	}
 	if s.variant == recoverBesideHolders {
 		data, how.Former = w.survive(first.dir)
 	}
