@@ -112,8 +112,11 @@ public interface LockRequest {
    * orTimeout} does, withdraws the acquire and releases a late grant.
    *
    * <p>Cancelling a dependent stage cancels this future too, unless it has just completed. That
-   * stage would then never see the hold, so prefer to cancel this future itself. A {@code get} that
-   * times out cancels nothing. {@link #callLockedAsync} leaves no hold behind in either case.
+   * stage would then never see the hold, so prefer to cancel this future itself.
+   *
+   * <p>A {@code get} that times out, here or on a dependent stage, cancels this future too, so it
+   * cannot be repeated. If the lock was granted, the stages keep it and go on. The {@code get} then
+   * waits up to 100 ms longer, for a grant that has only just arrived.
    *
    * <p>A timeout on {@code allOf}, or on another future's {@code thenCompose}, does not end the
    * wait, and cancelling Kotlin's {@code await()} can drop a grant that has just arrived. So limit

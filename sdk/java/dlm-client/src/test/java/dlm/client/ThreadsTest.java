@@ -109,6 +109,43 @@ class ThreadsTest extends ServerTestBase {
   }
 
   @Test
+  void getThatTimesOutWithdrawsTheAcquire() throws Exception {
+    try (Hold blocker = rival.lock(name).acquire()) {
+      var futures =
+          List.of(request.acquireAsync(), request.acquireAsync().thenApply(Optional::of).copy());
+      untilWaiters(2);
+      for (var future : futures) {
+        assertThrows(TimeoutException.class, () -> future.get(1, TimeUnit.MILLISECONDS));
+        assertTrue(future.isCompletedExceptionally());
+      }
+      untilWaiters(0);
+    }
+  }
+
+  @Test
+  void grantThatCrossesTheTimeoutOfAGetIsReturnedOrReleased() throws Exception {
+    for (int i = 0; i < 60; i++) {
+      try {
+        request.tryAcquireAsync().get(i * 50L, TimeUnit.MICROSECONDS).ifPresent(Hold::close);
+      } catch (TimeoutException withdrawn) {
+        // The check after the test finds a hold that is left behind.
+      }
+    }
+  }
+
+  @Test
+  void getThatTimesOutAfterTheGrantLeavesTheStagesAlone() throws Exception {
+    CompletableFuture<String> work = new CompletableFuture<>();
+    CompletableFuture<Hold> acquire = request.acquireAsync();
+    var done = acquire.thenCompose(_ -> work).whenComplete((_, _) -> acquire.join().close());
+    acquire.get();
+    assertThrows(TimeoutException.class, () -> done.get(1, TimeUnit.MILLISECONDS));
+    assertTaken();
+    work.complete("done");
+    assertEquals("done", done.get());
+  }
+
+  @Test
   void grantThatCrossesACancellationIsReleased() throws Exception {
     for (int i = 0; i < 60; i++) {
       CompletableFuture<Hold> future = request.acquireAsync();

@@ -243,7 +243,7 @@ final class ClientLockRequest implements LockRequest {
   private <T> CompletableFuture<T> publish(
       long wait, Consumer<String> onBusy, Function<Optional<Hold>, T> convert) {
     OpenCalls.Call<Optional<Grant>> call = newCall(wait, onBusy);
-    CompletableFuture<T> published = new WaitFuture<>(() -> loop.abandon(call));
+    CompletableFuture<T> published = WaitFuture.ofAcquire(() -> loop.abandon(call));
     Futures.deliver(call, loop::dispatch, published, convert.compose(this::holdOf), this::discard);
     loop.post(call); // last, so that an error in this thread leaves no acquire behind
     return published;
