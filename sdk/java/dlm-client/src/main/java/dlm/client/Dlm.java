@@ -175,7 +175,10 @@ public interface Dlm extends AutoCloseable {
     /** Sets an access token or a JWT. It is sent only over TLS or to this machine. */
     Builder token(String token);
 
-    /** Sets a file with such a token. Default: {@code DLM_TOKEN_FILE}. */
+    /**
+     * Sets a file with such a token. Default: {@code DLM_TOKEN_FILE}. If {@code dlm lock} has set
+     * that, the token goes only to its addresses, or to servers that its CA verifies.
+     */
     Builder tokenFile(Path file);
 
     /** Identifies the client in {@code dlm locks}. Default: program, host and process ID. */

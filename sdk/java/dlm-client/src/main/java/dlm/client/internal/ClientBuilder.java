@@ -16,7 +16,6 @@ import java.net.InetAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -115,9 +114,9 @@ public final class ClientBuilder implements Dlm.Builder {
 
   EventLoop startLoop() {
     List<Address> addresses = addresses();
-    boolean onlyHttp = addresses.stream().allMatch(address -> address.scheme().equals("http"));
     boolean https = addresses.stream().anyMatch(address -> address.scheme().equals("https"));
-    CredentialFiles chosen = new CredentialFiles(files, environment, token != null, onlyHttp);
+    CredentialFiles chosen =
+        new CredentialFiles(files, environment, addresses, token != null, sslContext != null);
     CredentialSource source = new CredentialSource(chosen, token, sslContext, https);
     addresses.forEach(address -> checkEncryption(address, source.current()));
     List<String> names = addresses.stream().map(Address::toString).toList();
@@ -136,13 +135,8 @@ public final class ClientBuilder implements Dlm.Builder {
   private List<Address> addresses() {
     String variable = environment.getOrDefault("DLM_SERVER", "");
     String list =
-        Objects.requireNonNullElse(servers, variable.isEmpty() ? "127.0.0.1:50051" : variable);
-    List<Address> addresses =
-        Arrays.stream(list.split(","))
-            .map(String::strip)
-            .filter(text -> !text.isEmpty())
-            .map(Address::parse)
-            .toList();
+        Objects.requireNonNullElse(servers, variable.isEmpty() ? Address.DEFAULT : variable);
+    List<Address> addresses = Address.split(list).stream().map(Address::parse).toList();
     if (addresses.isEmpty()) {
       throw new InvalidArgumentException("the list of servers is empty");
     }

@@ -1,12 +1,8 @@
 package dlm.client.internal;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
-import dlm.client.InvalidArgumentException;
+import dlm.client.internal.net.Address;
 import dlm.client.internal.net.TextFile;
-import java.net.URLDecoder;
 import java.nio.file.Path;
-import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -15,7 +11,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Chooses among the files of the builder, of the user's variables, and of those that {@code dlm
- * lock} has passed on. sdk/testdata/credentials.json has the cases.
+ * lock} has passed on. In sdk/testdata, credentials.json and inherited-token.json have the cases.
  */
 final class CredentialFiles {
   static final String CA = "ca";
@@ -26,44 +22,54 @@ final class CredentialFiles {
   private final Map<String, Path> own;
   private final Map<String, Path> inherited = new HashMap<>();
   private final boolean wantsTls;
+  private final boolean withholdsToken;
 
+  /**
+   * Chooses the files for some servers.
+   *
+   * @param hasSslContext whether the program verifies the servers itself, instead of with a CA file
+   */
   CredentialFiles(
       Map<String, Path> given,
       Map<String, String> environment,
+      List<Address> addresses,
       boolean hasToken,
-      boolean onlyHttp) {
+      boolean hasSslContext) {
     own = new HashMap<>(given);
-    List<String> passedOn = decode(environment.getOrDefault("DLM_INHERITED_CLUSTER", ""));
-    boolean inJob = !environment.getOrDefault("DLM_LOCK", "").isEmpty();
+    InheritedCluster cluster = new InheritedCluster(environment);
     for (String setting : List.of(CA, CERT, KEY, TOKEN)) {
       String value =
           environment.getOrDefault("DLM_" + setting.toUpperCase(Locale.ROOT).replace('-', '_'), "");
       if (!value.isEmpty() && !own.containsKey(setting)) {
-        boolean isInherited = passedOn.isEmpty() ? inJob : passedOn.contains(setting + "=" + value);
-        (isInherited ? inherited : own).put(setting, Path.of(value));
+        (cluster.hasPassedOn(setting, value) ? inherited : own).put(setting, Path.of(value));
       }
     }
+    boolean wouldInheritToken = inherited.containsKey(TOKEN) && !hasToken && !own.containsKey(CERT);
+    boolean onlyHttp = addresses.stream().allMatch(address -> address.scheme().equals("http"));
     if (onlyHttp && enablesTls(inherited)) {
       inherited.clear(); // they are for another cluster
     }
     wantsTls = enablesTls(own) || enablesTls(inherited);
     dropOverruled(
-        hasToken || own.containsKey(TOKEN), own.containsKey(KEY) || passedOn.contains("own=cert"));
+        hasToken || own.containsKey(TOKEN), own.containsKey(KEY) || cluster.isUsersOwn(CERT));
+    if (wouldInheritToken && !mayInheritToken(cluster, addresses, hasSslContext)) {
+      inherited.remove(TOKEN);
+    }
+    withholdsToken = wouldInheritToken && !inherited.containsKey(TOKEN);
+  }
+
+  /** A server that receives a token can use it, so a job's token goes only to the job's cluster. */
+  private boolean mayInheritToken(
+      InheritedCluster cluster, List<Address> addresses, boolean hasSslContext) {
+    if (cluster.isUsersOwn(TOKEN) || cluster.includesAll(addresses)) {
+      return true;
+    }
+    Path ca = get(CA);
+    return ca != null && !hasSslContext && cluster.hasCa(ca);
   }
 
   private static boolean enablesTls(Map<String, Path> files) {
     return files.containsKey(CA) || files.containsKey(CERT);
-  }
-
-  private static List<String> decode(String query) {
-    try {
-      return Arrays.stream(query.split("&"))
-          .filter(pair -> !pair.isEmpty())
-          .map(pair -> URLDecoder.decode(pair, UTF_8))
-          .toList();
-    } catch (IllegalArgumentException e) {
-      throw new InvalidArgumentException("DLM_INHERITED_CLUSTER is malformed: " + e.getMessage());
-    }
   }
 
   /**
@@ -84,6 +90,10 @@ final class CredentialFiles {
 
   boolean wantsTls() {
     return wantsTls;
+  }
+
+  boolean withholdsToken() {
+    return withholdsToken;
   }
 
   @Nullable Path get(String setting) {

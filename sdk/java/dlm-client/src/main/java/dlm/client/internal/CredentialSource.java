@@ -50,7 +50,7 @@ final class CredentialSource {
   }
 
   Credentials current() {
-    return new Credentials(token, tls);
+    return new Credentials(token, tls, files.withholdsToken());
   }
 
   boolean canChange() {

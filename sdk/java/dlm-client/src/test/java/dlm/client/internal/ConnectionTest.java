@@ -121,11 +121,36 @@ class ConnectionTest {
         name.equals("DLM_INHERITED_CLUSTER")
             ? value.replaceAll("=(?!%2F)", "=" + file("") + "/")
             : file(value).toString());
+    environment.put("DLM_SERVER", server.address);
     Dlm.Builder builder = trusting().environment(environment);
     Map<String, Consumer<Path>> setters =
         Map.of("cert", builder::cert, "key", builder::key, "tokenFile", builder::tokenFile);
     test.options.forEach((option, path) -> setters.get(option).accept(file(path)));
     assertEquals(test.client, principal(builder));
+  }
+
+  /** A client in a job of a cluster with other addresses, and with the given CA. */
+  private static Dlm.Builder inJobWithCa(String ca) {
+    String record = "address=job.test:1&ca=%s&token-file=%s".formatted(file(ca), file("token"));
+    return trusting()
+        .environment(
+            Map.of("DLM_INHERITED_CLUSTER", record, "DLM_TOKEN_FILE", file("token").toString()));
+  }
+
+  private static void assertWithheld(Dlm.Builder builder) {
+    String message =
+        assertThrows(AccessDeniedException.class, () -> principal(builder)).getMessage();
+    assertTrue(message.contains("inherited access token was withheld"), message);
+  }
+
+  @Test
+  void inheritedTokenGoesOnlyToItsCluster() throws Exception {
+    assertEquals("cron", principal(inJobWithCa("certs/ca.crt")));
+    assertWithheld(inJobWithCa("other/ca.crt"));
+    assertEquals("cron", principal(inJobWithCa("other/ca.crt").tokenFile(file("token"))));
+
+    SSLContext own = Pem.context(TextFile.read(file("certs/ca.crt")), null, null);
+    assertWithheld(inJobWithCa("certs/ca.crt").sslContext(own));
   }
 
   @ParameterizedTest

@@ -3,10 +3,11 @@ package dlm.client.internal.engine;
 /**
  * Why a connection has ended.
  *
+ * @param tokenExpired whether the server has refused the token only because it has expired
  * @param unusedIn the cluster, in hexadecimal, whose leader has marked the token as expired and
  *     unused; otherwise empty
  */
-public record Disconnect(Kind kind, String message, String unusedIn) {
+public record Disconnect(Kind kind, String message, boolean tokenExpired, String unusedIn) {
   /** Other credentials may help in all cases but the first. */
   public enum Kind {
     BROKEN,
@@ -16,7 +17,7 @@ public record Disconnect(Kind kind, String message, String unusedIn) {
   }
 
   public Disconnect(Kind kind, String message) {
-    this(kind, message, "");
+    this(kind, message, false, "");
   }
 
   boolean isPermanent() {

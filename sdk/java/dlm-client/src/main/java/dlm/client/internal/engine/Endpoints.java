@@ -100,6 +100,10 @@ final class Endpoints {
     return failure != null && failure.isPermanent();
   }
 
+  boolean anyCallsTokenExpired() {
+    return failures.values().stream().anyMatch(Disconnect::tokenExpired);
+  }
+
   String describeFailures() {
     Set<String> lines = new LinkedHashSet<>();
     byServer.forEach((server, endpoints) -> {

@@ -47,6 +47,10 @@ public final class Engine {
       "; this client still has holds under its earlier name: release them, or restart it, to use"
           + " the new credentials";
 
+  private static final String WITHHELD_TOKEN =
+      "; the inherited access token was withheld, because the client uses neither the inherited"
+          + " addresses nor the inherited CA; to send it, name its file with tokenFile";
+
   public final Router router;
   final Timers timers = new Timers();
   final Effects effects;
@@ -68,6 +72,7 @@ public final class Engine {
   final Set<Grant> unfinished = new LinkedHashSet<>();
 
   private final RandomGenerator random;
+  private final boolean withholdsToken;
   private boolean closed;
   private boolean playsOutage;
 
@@ -85,6 +90,7 @@ public final class Engine {
     this.label = label;
     this.retryFor = retryFor;
     this.random = random;
+    withholdsToken = credentials.withholdsToken();
     outbox = new Outbox(this);
     sessions = new Sessions(this);
     reads = new Reads(this);
@@ -307,12 +313,23 @@ public final class Engine {
     return now() - since < (router.expectsBetterCredentials() ? retryFor : TOKEN_WAIT);
   }
 
+  String explainDenial(String message) {
+    return withholdsToken ? message + WITHHELD_TOKEN : message;
+  }
+
+  DlmException failure(Answer answer) {
+    return failure(answer.getReason(), answer.getLimit(), answer.getDetail());
+  }
+
   /** Returns the error for a reason, with advice if the new credentials might work. */
   DlmException failure(Reason reason, long limit, String detail) {
     boolean unverified = reason == Reason.REASON_OVERLOADED && limit == 1;
     boolean aboutCredentials = reason == Reason.REASON_DENIED || unverified;
     boolean advises = aboutCredentials && router.usesEarlierName() && sessions.haveGrants();
-    DlmException failure = Reasons.exception(reason, advises ? detail + EARLIER_NAME : detail);
+    String message = advises ? detail + EARLIER_NAME : detail;
+    DlmException failure =
+        Reasons.exception(
+            reason, reason == Reason.REASON_DENIED ? explainDenial(message) : message);
     if (Reasons.isExpiredToken(reason, limit)) {
       failure.initCause(new ExpiredToken());
     }

@@ -330,7 +330,7 @@ public final class Grant {
     } else if (answer.getReason() == Reason.REASON_INVALID) {
       releaseWithoutMinimum(
           lock); // the minimum hold time is at fault, and must not cost the release
-      failCall(Reasons.exception(answer));
+      failCall(engine.failure(answer));
     }
     engine.sessions.onReleased(lock);
     if (--unansweredReleases == 0) {

@@ -61,10 +61,6 @@ final class Reasons {
     };
   }
 
-  static DlmException exception(Answer answer) {
-    return exception(answer.getReason(), answer.getDetail());
-  }
-
   static DlmException exception(Reason reason, String detail) {
     String message = detail.isEmpty() ? reason.name() : detail;
     return switch (reason) {

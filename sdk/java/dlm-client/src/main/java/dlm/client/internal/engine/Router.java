@@ -305,15 +305,15 @@ public final class Router {
     if (link == null && failure.isPermanent() && endpoints.allReject()) {
       String message = describeFailures();
       boolean tls = failure.kind() == Disconnect.Kind.TLS;
+      boolean expired = endpoints.anyCallsTokenExpired();
       engine.failUnserved(
-          () -> tls ? new TlsException(message) : denial(message + adviceFor(dial)));
+          () -> tls ? new TlsException(message) : denial(message + adviceFor(dial), expired));
     }
   }
 
-  /** It tells an expired JWT by the servers' messages, because only a leader marks that refusal. */
-  private static AccessDeniedException denial(String message) {
-    AccessDeniedException denial = new AccessDeniedException(message);
-    if (message.contains("no open session uses it")) {
+  private AccessDeniedException denial(String message, boolean expired) {
+    AccessDeniedException denial = new AccessDeniedException(engine.explainDenial(message));
+    if (expired) {
       denial.initCause(new ExpiredToken());
     }
     return denial;

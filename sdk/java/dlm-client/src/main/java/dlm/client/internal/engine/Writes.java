@@ -103,7 +103,7 @@ final class Writes {
       unmerged = count;
     } else {
       for (int i = 0; i < count; i++) {
-        queue.remove().result.completeExceptionally(Reasons.exception(answer));
+        queue.remove().result.completeExceptionally(engine.failure(answer));
       }
     }
     if (queue.isEmpty()) {

@@ -2,6 +2,8 @@ package dlm.client.internal.net;
 
 import dlm.client.InvalidArgumentException;
 import java.net.IDN;
+import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.regex.Matcher;
@@ -13,10 +15,20 @@ import java.util.regex.Pattern;
  * @param scheme "http", "https" or ""
  */
 public record Address(String scheme, String host, int port) {
+  public static final String DEFAULT = "127.0.0.1:50051";
+
   private static final Pattern FORM =
       Pattern.compile("(?:(https?)://)?(?:\\[([\\w:.%]+)]|([^\\s:/@?#\\[\\]]+))(?::(\\d{1,5}))?/?");
   private static final Pattern LOOPBACK =
       Pattern.compile("(?i)localhost|127(\\.\\d{1,3}){3}|[0:]+:0*1");
+
+  /** Returns the entries of a list that is separated by commas. */
+  public static List<String> split(String list) {
+    return Arrays.stream(list.split(","))
+        .map(String::strip)
+        .filter(text -> !text.isEmpty())
+        .toList();
+  }
 
   public static Address parse(String text) {
     Matcher parts = FORM.matcher(text);

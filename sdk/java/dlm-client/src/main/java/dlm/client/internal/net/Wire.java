@@ -10,7 +10,9 @@ import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /** The bytes around the protobuf messages, as docs/protocol.md draws them. */
@@ -57,21 +59,34 @@ final class Wire {
           case UNAUTHENTICATED -> Disconnect.Kind.UNAUTHENTICATED;
           default -> Disconnect.Kind.BROKEN;
         };
-    return new Disconnect(
-        kind, text(status, 2), kind == Disconnect.Kind.UNAUTHENTICATED ? unusedIn(status) : "");
+    if (kind != Disconnect.Kind.UNAUTHENTICATED) {
+      return new Disconnect(kind, text(status, 2));
+    }
+    Map<String, ByteString> infos = errorInfos(status);
+    boolean expired = infos.containsKey("EXPIRED") || infos.containsKey("EXPIRED_UNUSED");
+    String unusedIn = clusterOf(infos.getOrDefault("EXPIRED_UNUSED", ByteString.EMPTY));
+    return new Disconnect(kind, text(status, 2), expired, unusedIn);
   }
 
-  private static String unusedIn(ByteString status) throws IOException {
+  /** Returns the google.rpc.ErrorInfo details in dlm's domain, by their reasons. */
+  private static Map<String, ByteString> errorInfos(ByteString status) throws IOException {
+    Map<String, ByteString> infos = new HashMap<>();
     for (ByteString detail : fields(status, 3)) {
       if (!text(detail, 1).endsWith("/google.rpc.ErrorInfo")) {
         continue;
       }
       ByteString info = ByteString.copyFrom(fields(detail, 2));
-      boolean marked = text(info, 1).equals("EXPIRED_UNUSED") && text(info, 2).equals("dlm");
-      for (ByteString metadata : fields(info, 3)) {
-        if (marked && text(metadata, 1).equals("cluster")) {
-          return text(metadata, 2);
-        }
+      if (text(info, 2).equals("dlm")) {
+        infos.put(text(info, 1), info);
+      }
+    }
+    return infos;
+  }
+
+  private static String clusterOf(ByteString info) throws IOException {
+    for (ByteString metadata : fields(info, 3)) {
+      if (text(metadata, 1).equals("cluster")) {
+        return text(metadata, 2);
       }
     }
     return "";

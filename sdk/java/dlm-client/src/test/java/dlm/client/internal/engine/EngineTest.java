@@ -257,7 +257,8 @@ class EngineTest {
   void onlyItsOwnClustersMarkEndsASession(String cluster, boolean held) {
     Grant grant = world.hold("a", TTL);
     world.refusal =
-        dial -> Optional.of(new Disconnect(Disconnect.Kind.UNAUTHENTICATED, "expired", cluster));
+        dial ->
+            Optional.of(new Disconnect(Disconnect.Kind.UNAUTHENTICATED, "expired", true, cluster));
     world.breakConnections();
     world.run(TTL / 2);
     assertEquals(held, world.isHeld(grant));

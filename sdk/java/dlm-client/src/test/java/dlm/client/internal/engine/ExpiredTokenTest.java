@@ -41,14 +41,14 @@ class ExpiredTokenTest {
 
   @ParameterizedTest
   @CsvSource({
-    "'the token expired at noon, and no open session uses it', 41, true",
-    "'the token expired at noon, and no open session uses it', '', true",
-    "the token is unknown, '', false"
+    "other words, 41, true",
+    "other words, '', true",
+    "'the token expired at noon, and no open session uses it', '', false"
   })
   void soDoesTheRefusalOfAConnection(String message, String markedBy, boolean expired) {
     Simulation world = new Simulation(1, 64);
-    world.refusal =
-        dial -> Optional.of(new Disconnect(Disconnect.Kind.UNAUTHENTICATED, message, markedBy));
+    var refusal = new Disconnect(Disconnect.Kind.UNAUTHENTICATED, message, expired, markedBy);
+    world.refusal = dial -> Optional.of(refusal);
     assertDenied(world, expired);
   }
 
