@@ -1,7 +1,6 @@
 package dlm.boot;
 
 import dlm.client.Dlm;
-import org.springframework.boot.actuate.autoconfigure.health.ConditionalOnEnabledHealthIndicator;
 import org.springframework.boot.actuate.health.Health;
 import org.springframework.boot.actuate.health.HealthIndicator;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
@@ -11,10 +10,9 @@ import org.springframework.context.annotation.Configuration;
 
 /** Adapts {@link HealthProbe} to the health API of Spring Boot 3. */
 @Configuration(proxyBeanMethods = false)
-@ConditionalOnClass({HealthIndicator.class, ConditionalOnEnabledHealthIndicator.class})
+@ConditionalOnClass(HealthIndicator.class)
 class Boot3HealthConfiguration {
   @Bean
-  @ConditionalOnEnabledHealthIndicator("dlm")
   @ConditionalOnMissingBean(name = {"dlmHealthIndicator", "dlmHealthContributor"})
   HealthIndicator dlmHealthIndicator(Dlm dlm, DlmProperties properties) {
     HealthProbe probe = new HealthProbe(dlm, properties);

@@ -3,7 +3,6 @@ package dlm.boot;
 import dlm.client.Dlm;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
-import org.springframework.boot.health.autoconfigure.contributor.ConditionalOnEnabledHealthIndicator;
 import org.springframework.boot.health.contributor.Health;
 import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.context.annotation.Bean;
@@ -11,10 +10,9 @@ import org.springframework.context.annotation.Configuration;
 
 /** Adapts {@link HealthProbe} to the health API of Spring Boot 4. */
 @Configuration(proxyBeanMethods = false)
-@ConditionalOnClass({HealthIndicator.class, ConditionalOnEnabledHealthIndicator.class})
+@ConditionalOnClass(HealthIndicator.class)
 class Boot4HealthConfiguration {
   @Bean
-  @ConditionalOnEnabledHealthIndicator("dlm")
   @ConditionalOnMissingBean(name = {"dlmHealthIndicator", "dlmHealthContributor"})
   HealthIndicator dlmHealthIndicator(Dlm dlm, DlmProperties properties) {
     HealthProbe probe = new HealthProbe(dlm, properties);

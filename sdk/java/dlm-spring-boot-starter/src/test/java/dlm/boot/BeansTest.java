@@ -19,7 +19,10 @@ import org.springframework.integration.support.locks.DefaultLockRegistry;
 import org.springframework.integration.support.locks.LockRegistry;
 
 class BeansTest {
-  private final ApplicationContextRunner unconfigured = Contexts.unconfigured(Map.of());
+  private static final String WITH_HEALTH = "management.health.dlm.enabled=true";
+
+  private final ApplicationContextRunner unconfigured =
+      Contexts.unconfigured(Map.of()).withPropertyValues(WITH_HEALTH);
   private final ApplicationContextRunner application = Contexts.application(Map.of());
 
   @Test
@@ -60,17 +63,24 @@ class BeansTest {
   }
 
   @ParameterizedTest
-  @CsvSource({
-    "dlm.jobs, dlmLockProvider",
-    "dlm.keys, dlmLockRegistry",
-    "management.health.dlm, dlmHealthIndicator",
-    "management.health.defaults, dlmHealthIndicator"
-  })
+  @CsvSource({"dlm.jobs, dlmLockProvider", "dlm.keys, dlmLockRegistry"})
   void omitsADisabledBean(String group, String bean) {
     application.run(context -> assertThat(context).hasBean(bean));
     application
         .withPropertyValues(group + ".enabled=false")
         .run(context -> assertThat(context).doesNotHaveBean(bean));
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "management.health.defaults.enabled=true, false",
+    "management.health.dlm.enabled=false, false",
+    "management.health.dlm.enabled=true, true"
+  })
+  void hasTheHealthIndicatorOnlyOnRequest(String property, boolean present) {
+    application
+        .withPropertyValues(property)
+        .run(context -> assertThat(context.containsBean("dlmHealthIndicator")).isEqualTo(present));
   }
 
   @Test

@@ -69,7 +69,8 @@ class HealthTest {
     Contexts.application(Map.of())
         .withBean(FakeCluster.class)
         .withUserConfiguration(WithActuator.class)
-        .withPropertyValues("management.endpoint.health.probes.enabled=true")
+        .withPropertyValues(
+            "management.health.dlm.enabled=true", "management.endpoint.health.probes.enabled=true")
         .run(context -> {
           context.getBean(Dlm.class).close();
           assertThat(componentAt(context, "dlm"))

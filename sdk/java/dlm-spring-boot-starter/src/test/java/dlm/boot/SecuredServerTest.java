@@ -70,7 +70,9 @@ class SecuredServerTest {
             "deploy",
             "DLM_TOKEN",
             "17");
-    return Contexts.application(variables).withPropertyValues(properties);
+    return Contexts.application(variables)
+        .withPropertyValues("management.health.dlm.enabled=true")
+        .withPropertyValues(properties);
   }
 
   private static LockState.Holder holderIn(ApplicationContextRunner application) {
