@@ -5,7 +5,9 @@ import dlm.client.Hold;
 import dlm.client.LockLostException;
 import dlm.client.UnavailableException;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.Semaphore;
 
 /**
  * Extends a job's hold, one call at a time. It can outlast the client's {@code retryFor}, because
@@ -46,8 +48,13 @@ final class Extender {
   }
 
   private void request(Duration newLimit) {
+    CompletableFuture<Void> extension = hold.extendAsync(newLimit);
+    // In a fork-join pool, the future's own wait would run other tasks under this job's lock.
+    Semaphore done = new Semaphore(0);
+    var _ = extension.whenComplete((_, _) -> done.release());
+    done.acquireUninterruptibly();
     try {
-      hold.extendAsync(newLimit).join(); // also in an interrupted thread
+      extension.join();
     } catch (CompletionException e) {
       throw e.getCause() instanceof DlmException cause ? cause : e;
     }
