@@ -28,12 +28,12 @@ class Dispatcher extends AbstractCandidate {
   }
 
   @Override
-  public void onRevoked(Context context) {
+  public synchronized void onRevoked(Context context) { // waits for a run of dispatch
     leadership = null;
   }
 
   @Scheduled(fixedDelay = 500)
-  void dispatch() throws InterruptedException {
+  synchronized void dispatch() throws InterruptedException {
     Hold hold = leadership;
     if (hold != null) {
       work.runWhileHeld("dispatch", hold);
