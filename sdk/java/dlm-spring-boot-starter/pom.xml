@@ -111,8 +111,20 @@
     </dependency>
     <dependency>
       <groupId>org.springframework</groupId>
-      <artifactId>spring-jdbc</artifactId>
+      <artifactId>spring-orm</artifactId>
       <version>6.2.19</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-webmvc</artifactId>
+      <version>6.2.19</version>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.hibernate.orm</groupId>
+      <artifactId>hibernate-core</artifactId>
+      <version>6.6.53.Final</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -201,6 +213,16 @@
                 <exclude>org.springframework*:*</exclude>
                 <exclude>io.micrometer:*</exclude>
                 <exclude>io.projectreactor:*</exclude>
+                <!-- Hibernate 6, and its dependencies. -->
+                <exclude>org.hibernate*:*</exclude>
+                <exclude>com.sun.istack:*</exclude>
+                <exclude>jakarta.activation:*</exclude>
+                <exclude>jakarta.persistence:*</exclude>
+                <exclude>jakarta.xml.bind:*</exclude>
+                <exclude>net.bytebuddy:*</exclude>
+                <exclude>org.eclipse.angus:*</exclude>
+                <exclude>org.glassfish.jaxb:*</exclude>
+                <exclude>org.jboss.logging:*</exclude>
               </classpathDependencyExcludes>
               <additionalClasspathDependencies>
                 <dependency>
@@ -220,8 +242,18 @@
                 </dependency>
                 <dependency>
                   <groupId>org.springframework</groupId>
-                  <artifactId>spring-jdbc</artifactId>
+                  <artifactId>spring-orm</artifactId>
                   <version>7.1.1</version>
+                </dependency>
+                <dependency>
+                  <groupId>org.springframework</groupId>
+                  <artifactId>spring-webmvc</artifactId>
+                  <version>7.1.1</version>
+                </dependency>
+                <dependency>
+                  <groupId>org.hibernate.orm</groupId>
+                  <artifactId>hibernate-core</artifactId>
+                  <version>7.4.18.Final</version>
                 </dependency>
                 <dependency>
                   <groupId>org.springframework.integration</groupId>

@@ -21,13 +21,14 @@ import java.util.concurrent.locks.Lock;
  * match the inner {@linkplain LockRequest#select selector}. Otherwise the thread takes further
  * slots.
  *
- * <p>A lost lock is never acquired again silently. The thread is told first: {@link
- * #isHeldByCurrentThread} returns false, or a reentry throws {@link LockLostException} and does not
- * count as an entry. The last {@link #unlock} releases the lock, and then throws that too. A thread
- * that has been told need not unlock. When it locks one of the names again, all of its entries into
- * the lost hold end, and it acquires anew. An {@code unlock} for such an entry throws {@link
- * IllegalMonitorStateException}. Unlock all the same, or others wait for a revoked lock for up to a
- * TTL.
+ * <p>A lost lock is never acquired again silently. Every reentry throws {@link LockLostException},
+ * releases nothing, and does not count as an entry. The last {@link #unlock} releases the lock, and
+ * then throws that too.
+ *
+ * <p>A thread need not unlock once {@link #isHeldByCurrentThread} has returned false. When it locks
+ * one of the names again, all of its entries into the lost hold end, and it acquires anew. An
+ * {@code unlock} for such an entry throws {@link IllegalMonitorStateException}. Unlock all the
+ * same, or others wait for a revoked lock for up to a TTL.
  *
  * <p>Methods that acquire throw {@link UnavailableException} if no server answers. Conditions are
  * not supported.
@@ -58,6 +59,14 @@ public interface FencedLock extends Lock {
    * nothing. To fail on a loss, call {@code hold().check()} instead.
    */
   boolean isHeldByCurrentThread();
+
+  /**
+   * Returns whether locking now would enter a hold that the current thread has, instead of
+   * acquiring one. That hold may be lost, or belong to another lock that includes these names.
+   */
+  default boolean wouldReenter() {
+    return getHoldCount() > 0;
+  }
 
   /** Returns how many times the current thread has yet to unlock, even after a loss. */
   int getHoldCount();

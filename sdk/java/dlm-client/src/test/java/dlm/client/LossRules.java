@@ -79,8 +79,10 @@ public interface LossRules {
     lock.lock();
     Hold lost = lock.hold();
     revokeAndAwait(lost);
+    assertTrue(lock.wouldReenter());
     assertFalse(lock.isHeldByCurrentThread());
     assertFalse(lock.isHeldByCurrentThread());
+    assertFalse(lock.wouldReenter());
 
     assertTrue(lock.tryLock());
     assertTrue(lock.hold().token() > lost.token());
@@ -91,16 +93,33 @@ public interface LossRules {
   }
 
   @Test
-  default void threadThatHasNotAskedIsToldByItsNextLock() throws Exception {
+  default void failedReentriesLeaveTheOuterLockAlone() throws Exception {
     FencedReadWriteLock lock = app().lock(name()).ttl(LONG_TTL).asReadWriteLock();
     lock.readLock().lock();
     revokeAndAwait(lock.readLock().hold());
-    assertThrows(LockLostException.class, lock.writeLock()::tryLock);
+    for (int i = 0; i < 2; i++) {
+      assertThrows(LockLostException.class, lock.writeLock()::tryLock);
+      assertThrows(LockLostException.class, lock.readLock()::lock);
+    }
     assertEquals(1, lock.readLock().getHoldCount());
+    assertEquals(Optional.empty(), rival().lock(name()).tryAcquire());
 
+    assertThrows(LockLostException.class, lock.readLock()::unlock);
     assertTrue(lock.writeLock().tryLock());
-    assertEquals(0, lock.readLock().getHoldCount());
     lock.writeLock().unlock();
+  }
+
+  @Test
+  default void retryAfterAFailedInnerUnlockLeavesTheOuterLockAlone() throws Exception {
+    FencedLock outer = lockOf(name(), name() + "-other");
+    FencedLock inner = lockOf(name());
+    outer.lock();
+    inner.lock();
+    revokeAndAwait(inner.hold());
+    assertThrows(LockLostException.class, inner::unlock);
+    assertThrows(LockLostException.class, inner::tryLock);
+    assertEquals(Optional.empty(), rival().lock(name()).tryAcquire());
+    assertThrows(LockLostException.class, outer::unlock);
   }
 
   @Test
@@ -129,8 +148,10 @@ public interface LossRules {
     setPool(name(), 1);
     FencedLock slot = app().pool(name()).ttl(LONG_TTL).asLock();
     slot.lock();
+    assertTrue(slot.wouldReenter());
     revokeAndAwait(slot.hold());
     assertFalse(slot.isHeldByCurrentThread());
+    assertFalse(slot.wouldReenter());
     assertTrue(slot.tryLock());
     slot.unlock();
   }

@@ -166,6 +166,7 @@ class NestedLocksTest extends ServerTestBase {
       boolean allowed = missing.isEmpty() ? sufficient : compatible;
 
       FencedLock lock = lockOf(claim);
+      assertEquals(allowed && missing.isEmpty(), lock.wouldReenter());
       assertEquals(allowed, lock.tryLock(), claim + " inside " + grants);
       if (allowed) {
         entries.add(claim);

@@ -65,6 +65,12 @@ public class DlmAutoConfiguration {
     }
   }
 
+  /** Also applies to a registry that the application declares. */
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass({LockRegistry.class, DlmLockRegistry.class})
+  @Import(OpenInViewWarning.class)
+  static class WarningsConfiguration {}
+
   /** A default such as the application's name could change in a deploy, and run jobs twice. */
   private static String requireNamespace(String group, @Nullable String namespace) {
     String property = group + ".namespace";

@@ -31,13 +31,15 @@ import org.springframework.aot.hint.annotation.Reflective;
  * so a waiter holds no database connection. If the method joins a caller's transaction, that keeps
  * the lock until it has completed.
  *
+ * <p>The call throws {@link IllegalStateException}, before the method runs, if the caller's
+ * persistence context has entities or its transaction is above {@code READ COMMITTED}. {@link
+ * dlm.spring.DlmLockRegistry} has the rule, and {@link #allowStaleReads} switches it off.
+ *
  * <ul>
  *   <li>A loss before the commit rolls the transaction back, with {@link
  *       dlm.client.LockLostException}.
- *   <li>A loss that shows only afterwards throws {@link dlm.spring.LockLostAfterCommitException}:
- *       from the method, or from the commit of the caller's transaction.
- *   <li>In an application with a {@code JtaTransactionManager} bean, a loss that shows after the
- *       {@code beforeCommit} callbacks of a caller's transaction is only logged.
+ *   <li>A loss that shows only afterwards throws {@link dlm.spring.LockLostAfterCommitException}.
+ *       In a caller's transaction it is logged, because the method has returned by then.
  *   <li>Without a transaction nothing can be rolled back, so a loss while the method runs throws
  *       that exception too. A transaction that begins inside the method does not know the lock,
  *       unless it enters it again.
@@ -52,7 +54,9 @@ import org.springframework.aot.hint.annotation.Reflective;
  *   <li>A method that no proxy can intercept: a private, final or static one, a package-private one
  *       of another package, one that a JDK proxy does not expose, and a lifecycle callback.
  *   <li>A method whose work outlasts its return: one with {@code @Async}, a suspending one, and one
- *       that returns a future, a publisher or an asynchronous result of Spring MVC.
+ *       that returns a future, a publisher or an asynchronous result of Spring MVC, also as the
+ *       body of a {@code ResponseEntity}. If only the result shows such a body, the call throws.
+ *   <li>{@link #skipIfBusy} on a method with a result.
  *   <li>A key or a wait that is malformed, or a key that names no parameter of the method.
  *   <li>A bean whose transactions begin in another proxy, such as a Spring Data repository.
  *   <li>A context without a {@code DlmLockRegistry} or without the starter's auto-configuration. A
@@ -82,7 +86,20 @@ public @interface WithLock {
 
   /**
    * How long to wait for a busy lock, such as {@code 500ms} or {@code ${shop.wait}}. A number
-   * without a unit is in seconds, and zero only tries.
+   * without a unit is in seconds, and zero only tries. Default: 10 seconds, or zero with {@link
+   * #skipIfBusy}.
    */
-  String waitAtMost() default "10s";
+  String waitAtMost() default "";
+
+  /**
+   * Whether to return quietly, without running the method, if the lock stays busy. The method must
+   * have no result. An outage or a denial still throws.
+   */
+  boolean skipIfBusy() default false;
+
+  /**
+   * Whether to take the lock although the caller's transaction or persistence context could serve
+   * data from before it. Set it only if the method uses no such data.
+   */
+  boolean allowStaleReads() default false;
 }

@@ -21,10 +21,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
-import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
+import org.springframework.transaction.annotation.TransactionManagementConfigurer;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.jta.JtaTransactionManager;
 import org.springframework.transaction.support.TransactionTemplate;
@@ -62,16 +62,22 @@ class WithLockJtaTest {
     }
   }
 
+  /** No bean shows that the application uses JTA. */
   @Configuration(proxyBeanMethods = false)
   @EnableTransactionManagement
-  static class Jta {
-    /** The declared type does not show that this is JTA. */
-    @Bean
-    PlatformTransactionManager transactionManager(Container container) {
-      var manager = new JtaTransactionManager(container.as(UserTransaction.class));
+  static class Jta implements TransactionManagementConfigurer {
+    private final JtaTransactionManager manager;
+
+    Jta(Container container) {
+      manager = new JtaTransactionManager(container.as(UserTransaction.class));
       manager.setAutodetectTransactionManager(false);
       manager.setTransactionSynchronizationRegistry(
           container.as(TransactionSynchronizationRegistry.class));
+      manager.afterPropertiesSet();
+    }
+
+    @Override
+    public PlatformTransactionManager annotationDrivenTransactionManager() {
       return manager;
     }
   }
@@ -97,7 +103,7 @@ class WithLockJtaTest {
           fake = context.getBean(FakeCluster.class);
           accounts = context.getBean(Accounts.class);
           registry = context.getBean(DlmLockRegistry.class);
-          joined = new TransactionTemplate(context.getBean(PlatformTransactionManager.class));
+          joined = new TransactionTemplate(context.getBean(Jta.class).manager);
           test.execute();
         });
   }

@@ -1,12 +1,10 @@
 package dlm.boot;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import dlm.client.Server;
 import dlm.spring.DlmLockRegistry;
-import dlm.spring.LockLostAfterCommitException;
 import java.nio.file.Path;
 import java.util.Collections;
 import java.util.concurrent.Callable;
@@ -77,7 +75,7 @@ class WithLockOnServerTest {
   }
 
   @Test
-  void aLossThatOnlyTheReleaseShowsIsThrownBesideTheRegistrysEntries(@TempDir Path directory)
+  void aLossThatOnlyTheReleaseShowsIsLoggedBesideTheRegistrysEntries(@TempDir Path directory)
       throws Exception {
     try (Server server = new Server(directory, "");
         Relay relay = new Relay(server.port)) {
@@ -98,8 +96,10 @@ class WithLockOnServerTest {
                   assertDoesNotThrow(() -> server.dlm("revoke " + Bank.LOCK));
                 };
             TransactionTemplate transactions = context.getBean(TransactionTemplate.class);
-            assertThatThrownBy(() -> transactions.executeWithoutResult(status -> work.run()))
-                .isInstanceOf(LockLostAfterCommitException.class);
+            try (Warnings warnings = new Warnings()) {
+              transactions.executeWithoutResult(status -> work.run());
+              assertThat(warnings.text()).contains("a transaction has completed without its lock");
+            }
             assertThat(Bank.balance(context.getBean(JdbcTemplate.class))).isEqualTo(99);
           });
     }

@@ -30,9 +30,12 @@ import org.springframework.context.annotation.Scope;
 import org.springframework.context.annotation.ScopedProxyMode;
 import org.springframework.core.NestedExceptionUtils;
 import org.springframework.core.PriorityOrdered;
+import org.springframework.http.ResponseEntity;
 import org.springframework.integration.support.locks.DefaultLockRegistry;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.transaction.interceptor.TransactionInterceptor;
+import org.springframework.web.servlet.mvc.method.annotation.SseEmitter;
+import org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody;
 import reactor.core.publisher.Mono;
 
 /** The annotation either takes effect, or fails the start. */
@@ -116,6 +119,24 @@ class WithLockStartTest {
     }
   }
 
+  static class Responds<T> {
+    @Locked
+    public ResponseEntity<? extends T> run() {
+      return null;
+    }
+  }
+
+  static class StreamsResponse extends Responds<StreamingResponseBody> {}
+
+  static class EmitsResponse extends Responds<SseEmitter> {}
+
+  static class SkipsWithResult {
+    @WithLock(key = "'a'", skipIfBusy = true)
+    public String run() {
+      return "";
+    }
+  }
+
   static class Suspends {
     @Locked
     public Object run(Continuation<String> continuation) {
@@ -165,6 +186,9 @@ class WithLockStartTest {
         Arguments.of(ReturnsStage.class, "returns a CompletableFuture"),
         Arguments.of(ReturnsMono.class, "returns a Mono"),
         Arguments.of(ReturnsPublisher.class, "returns a Publisher"),
+        Arguments.of(StreamsResponse.class, "its response is a StreamingResponseBody"),
+        Arguments.of(EmitsResponse.class, "its response is a SseEmitter"),
+        Arguments.of(SkipsWithResult.class, "skipIfBusy needs a method without a result"),
         Arguments.of(Suspends.class, "it suspends"),
         Arguments.of(Initializes.class, "lifecycle"),
         Arguments.of(Misspells.class, "#di, which is none of its parameters"),
@@ -300,5 +324,25 @@ class WithLockStartTest {
   @Test
   void aTransactionInAnOuterProxyFailsTheStart() {
     assertFails(application.withBean(WrapsLater.class).withBean(Inherits.class), "another proxy");
+  }
+
+  static class RespondsWithAnything {
+    @Locked
+    public ResponseEntity<?> export(Object body) {
+      return ResponseEntity.ok(body);
+    }
+  }
+
+  @Test
+  void aStreamedBodyThatTheDeclarationHidesFailsTheCall() {
+    application
+        .withBean(RespondsWithAnything.class)
+        .run(context -> {
+          var controller = context.getBean(RespondsWithAnything.class);
+          StreamingResponseBody streamed = _ -> {};
+          assertThatThrownBy(() -> controller.export(streamed))
+              .hasMessageContainingAll("RespondsWithAnything.export", "streamed");
+          assertLocks(context, () -> controller.export("rows"));
+        });
   }
 }

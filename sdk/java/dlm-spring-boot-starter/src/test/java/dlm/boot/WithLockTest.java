@@ -5,9 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dlm.client.DlmException;
+import dlm.client.FencedLock;
 import dlm.client.Hold;
 import dlm.client.LockLostException;
 import dlm.client.NotAcquiredException;
+import dlm.client.UnavailableException;
 import dlm.spring.DlmLockRegistry;
 import dlm.spring.LockLostAfterCommitException;
 import dlm.testing.FakeCluster;
@@ -287,16 +289,30 @@ class WithLockTest {
   }
 
   @Test
-  void aCallersCommitReportsALateLossAfterItsOtherCallbacks() {
+  void aLossDuringACallersCommitIsLogged() {
     run(() -> {
-      List<String> sent = new ArrayList<>();
       manager.atCommit = () -> fake.revoke(LOCK);
-      assertCommittedWithoutLock(() ->
-          transactions.executeWithoutResult(status -> {
-            accounts.withdraw(1, 1);
-            afterCommit(() -> sent.add("mail"));
-          }));
-      assertThat(sent).containsExactly("mail");
+      try (Warnings warnings = new Warnings()) {
+        transactions.executeWithoutResult(status -> accounts.withdraw(1, 1));
+        assertThat(warnings.text()).contains("a transaction has completed without its lock", LOCK);
+      }
+      assertBalance(99);
+    });
+  }
+
+  @Test
+  void aRetryInsideALockedMethodDoesNotReleaseItsLock() {
+    run(() -> {
+      FencedLock inner = registry.obtain("account/1");
+      accounts.during(() -> {
+        inner.lock();
+        fake.revoke(LOCK);
+        assertThatThrownBy(inner::unlock).isInstanceOf(LockLostException.class);
+        assertThatThrownBy(inner::tryLock).isInstanceOf(LockLostException.class);
+        assertThatThrownBy(inner::tryLock).isInstanceOf(LockLostException.class);
+        assertThat(fake.client().lock(LOCK).tryAcquire()).isEmpty();
+      });
+      assertThatThrownBy(() -> accounts.transfer(1, 2)).isInstanceOf(LockLostException.class);
     });
   }
 
@@ -457,5 +473,45 @@ class WithLockTest {
           assertThatThrownBy(context.getBean(Waiter.class)::await)
               .isInstanceOf(InterruptedException.class);
         });
+  }
+
+  static class Sweeper {
+    @WithLock(key = "'a'", skipIfBusy = true)
+    public void sweep(Runnable work) {
+      work.run();
+    }
+  }
+
+  @Test
+  void skipIfBusyHidesOnlyItsOwnBusyLock() {
+    Bank.application()
+        .withBean(FakeCluster.class)
+        .withBean(Sweeper.class)
+        .run(context -> {
+          FakeCluster cluster = context.getBean(FakeCluster.class);
+          Sweeper sweeper = context.getBean(Sweeper.class);
+          Runnable busyInside =
+              () -> {
+                throw new NotAcquiredException("planted");
+              };
+          try (Hold rival = cluster.client().lock("shop/locks/a").acquire()) {
+            sweeper.sweep(() -> assertThat("the method").isNull());
+          }
+          assertThatThrownBy(() -> sweeper.sweep(busyInside)).hasMessage("planted");
+          cluster.beginOutage();
+          assertThatThrownBy(() -> sweeper.sweep(() -> {}))
+              .isInstanceOf(UnavailableException.class);
+        });
+  }
+
+  @Test
+  void onlySkipIfBusyDoesNotWaitByDefault() {
+    LockedMethods methods = new LockedMethods(text -> text);
+    assertThat(methods.of(Sweeper.class))
+        .extracting(LockedMethod::waitAtMost)
+        .containsExactly(Duration.ZERO);
+    assertThat(methods.of(Waiter.class))
+        .extracting(LockedMethod::waitAtMost)
+        .containsExactly(Duration.ofSeconds(10));
   }
 }

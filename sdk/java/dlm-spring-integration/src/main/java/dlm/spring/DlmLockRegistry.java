@@ -18,18 +18,34 @@ import org.springframework.integration.util.CheckedRunnable;
  * until they are unlocked. It has no cache, so it needs no cleanup.
  *
  * <p>A loss is reported as {@link FencedLock} describes, and as early as with {@link
- * LockRequest#stopEarly}, because a leader initiator notices it only at its next heartbeat.
+ * LockRequest#stopEarly}, so that a leader has time to stop.
  *
  * <p>A copy that is cut off from the cluster gets an exception from {@code tryLock} 5 seconds after
  * its wait. The key {@code a/b} takes the lock {@code NAMESPACE/a%2Fb}. Also escaped are {@code %},
  * control characters, unpaired surrogates and the key {@code ..}. A key that is too long becomes
  * {@code %sha256-} and a hash. A namespace has up to 128 bytes.
  *
+ * <h2>Stale reads</h2>
+ *
+ * <p>A lock protects only what is read after its grant. So every method that locks throws {@link
+ * IllegalStateException}, before it waits, in these cases:
+ *
+ * <ul>
+ *   <li>A persistence context of the thread has entities, as under open-in-view. Only those of
+ *       Hibernate are inspected.
+ *   <li>The thread is in a transaction above {@code READ COMMITTED}, even one that has read nothing
+ *       yet. The connection is asked for its level, which can take a round trip.
+ * </ul>
+ *
+ * <p>A reentry is exempt, and so are the transaction of a {@code @Transactional} test and the locks
+ * of {@link #allowingStaleReads}. Values in variables and in other caches are not detected.
+ *
  * <h2>Transactions</h2>
  *
  * <p>A transaction of Spring in which a lock is locked, or unlocked for the last time, keeps that
- * lock until it has completed. That needs a transaction that is bound to the thread, so not a
- * reactive one. To the application, {@code unlock} ends its entry as usual.
+ * lock until it has completed. That needs a manager that reports the transaction to the thread: no
+ * reactive one, and for JTA also a {@code @Transactional} or a {@code TransactionTemplate} around
+ * the lock. To the application, {@code unlock} ends its entry as usual.
  *
  * <ul>
  *   <li>The lock is released after the commit or rollback, also of a read-only transaction, and
@@ -39,8 +55,8 @@ import org.springframework.integration.util.CheckedRunnable;
  *   <li>With {@code SUPPORTS} or {@code NOT_SUPPORTED} and no transaction, {@code unlock} takes
  *       effect at once, unless a suspended transaction keeps the lock.
  *   <li>After a loss, the commit throws {@link dlm.client.LockLostException} and rolls back, even
- *       if the application has caught an earlier one, or has locked again. A loss that shows only
- *       after the {@code beforeCommit} callbacks is logged.
+ *       if the application has caught an earlier one, and until then so does every reentry. A loss
+ *       that shows only after the {@code beforeCommit} callbacks is logged.
  *   <li>A transaction does not know a lock that is both locked and unlocked outside it. Call {@code
  *       hold().check()} as its last step.
  * </ul>
@@ -48,11 +64,11 @@ import org.springframework.integration.util.CheckedRunnable;
 public final class DlmLockRegistry implements LockRegistry {
   private final LockNames names;
   private final Function<List<String>, LockRequest> requests;
+  private final boolean allowsStaleReads;
 
   /** Creates a registry of locks named {@code NAMESPACE/KEY}, with the cluster's default TTL. */
   public DlmLockRegistry(Dlm dlm, String namespace) {
-    names = new LockNames(namespace);
-    requests = all -> lock(dlm, all);
+    this(new LockNames(namespace), all -> lock(dlm, all), false);
   }
 
   /** Creates a registry whose locks outlive this process by the given TTL. */
@@ -60,8 +76,26 @@ public final class DlmLockRegistry implements LockRegistry {
     if (ttl.isZero() || ttl.isNegative()) {
       throw new IllegalArgumentException("the TTL must be positive, got " + ttl);
     }
-    names = new LockNames(namespace);
-    requests = all -> lock(dlm, all).ttl(ttl);
+    this(new LockNames(namespace), all -> lock(dlm, all).ttl(ttl), false);
+  }
+
+  private DlmLockRegistry(
+      LockNames names, Function<List<String>, LockRequest> requests, boolean allowsStaleReads) {
+    this.names = names;
+    this.requests = requests;
+    this.allowsStaleReads = allowsStaleReads;
+  }
+
+  /**
+   * Returns a registry of the same locks that does not refuse stale reads. It is for work that uses
+   * nothing that its transaction or persistence context has read before the lock.
+   */
+  public DlmLockRegistry allowingStaleReads() {
+    return new DlmLockRegistry(names, requests, true);
+  }
+
+  boolean allowsStaleReads() {
+    return allowsStaleReads;
   }
 
   private static LockRequest lock(Dlm dlm, List<String> names) {
@@ -84,7 +118,7 @@ public final class DlmLockRegistry implements LockRegistry {
       throw new IllegalArgumentException("the key must be a String, got " + found);
     }
     LockRequest request = request(List.of(text));
-    return new RegistryLock(request.asLock(), () -> request.shared().asLock());
+    return new RegistryLock(request.asLock(), () -> request.shared().asLock(), allowsStaleReads);
   }
 
   // On version 7 this class implements a raw type, whose methods lose their type parameters.

@@ -4,7 +4,6 @@ import dlm.client.FencedLock;
 import dlm.client.Hold;
 import dlm.client.LockLostException;
 import java.lang.System.Logger.Level;
-import java.util.Collections;
 import org.springframework.util.ClassUtils;
 
 /**
@@ -24,7 +23,6 @@ final class TransactionEntry {
   private final Thread owner = Thread.currentThread();
   private final FencedLock readLock;
   private final Hold hold;
-  private boolean released;
 
   private TransactionEntry(FencedLock readLock) {
     this.readLock = readLock;
@@ -55,18 +53,6 @@ final class TransactionEntry {
     Transactions.beforeCommit(() -> throwIfLost(written));
   }
 
-  /**
-   * Ends all entries of the current transaction into a hold, and throws if that was lost. Only the
-   * last of them sends the release, which may be the first to show the loss.
-   */
-  static void releaseAll(Hold hold) {
-    for (TransactionEntry entry : Transactions.entries()) {
-      if (!Collections.disjoint(entry.hold.tokens().entrySet(), hold.tokens().entrySet())) {
-        entry.release();
-      }
-    }
-  }
-
   void check() {
     throwIfLost(hold);
   }
@@ -78,12 +64,8 @@ final class TransactionEntry {
         });
   }
 
-  /** Ends the entry, once. It throws if the hold was lost. */
+  /** Throws if the hold was lost. */
   private void release() {
-    if (released) {
-      return;
-    }
-    released = true;
     if (!Thread.currentThread().equals(owner)) { // as after a timeout under JTA
       hold.close();
     } else if (isOpen()) {
@@ -101,7 +83,7 @@ final class TransactionEntry {
     }
   }
 
-  /** A thread ends its entries into a lost hold if it locks that name again. */
+  /** A thread that has skipped its unlock after a loss ends its entries when it locks again. */
   private boolean isOpen() {
     return readLock.getHoldCount() > 0 && readLock.hold().token() == hold.token();
   }

@@ -190,7 +190,6 @@ class DlmLockRegistryTest {
               calls.add(method.getName());
               return switch (method.getName()) {
                 case "getHoldCount" -> 1;
-                case "isHeldByCurrentThread" -> true;
                 case "hold" -> self;
                 case "remaining" -> Duration.ofMillis(1);
                 case "loss" -> Optional.empty();
@@ -198,7 +197,7 @@ class DlmLockRegistryTest {
                 default -> null;
               };
             });
-    new RegistryLock((FencedLock) cutOff, () -> (FencedLock) cutOff).unlock();
+    new RegistryLock((FencedLock) cutOff, () -> (FencedLock) cutOff, false).unlock();
     calls.retainAll(List.of("releaseAsync", "unlock"));
     assertEquals(List.of("releaseAsync", "unlock"), calls);
   }

@@ -37,6 +37,7 @@ class RefusalBackoffTest {
                   switch (method.getName()) {
                     case "tryLock" -> answer();
                     case "getHoldCount" -> 0;
+                    case "wouldReenter" -> false;
                     default -> "app/leader";
                   });
   final RefusalBackoff backoff = new RefusalBackoff(lock, () -> MILLISECONDS.toNanos(millis));
@@ -87,7 +88,8 @@ class RefusalBackoffTest {
 
   @Test
   void aDeniedInitiatorSaysWhy() throws Exception {
-    var initiator = new LockRegistryLeaderInitiator(key -> new RegistryLock(lock, () -> lock));
+    var initiator =
+        new LockRegistryLeaderInitiator(key -> new RegistryLock(lock, () -> lock, false));
     initiator.start();
     try {
       String warning = warnings.take();

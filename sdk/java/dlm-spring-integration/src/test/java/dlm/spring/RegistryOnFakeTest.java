@@ -1,5 +1,6 @@
 package dlm.spring;
 
+import static java.util.concurrent.ForkJoinPool.defaultForkJoinWorkerThreadFactory;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -12,6 +13,9 @@ import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
@@ -32,6 +36,35 @@ class RegistryOnFakeTest {
       Hold hold = lock.hold();
       fake.lose("app/key");
       assertFalse(hold.isHeld());
+    }
+  }
+
+  @Test
+  void unlockRunsNoOtherTaskOfItsPool() throws Exception {
+    try (FakeCluster fake = new FakeCluster();
+        ForkJoinPool pool =
+            new ForkJoinPool(
+                1,
+                defaultForkJoinWorkerThreadFactory,
+                null,
+                false,
+                1,
+                1,
+                1,
+                _ -> true,
+                1,
+                TimeUnit.HOURS)) {
+      FencedLock lock = new DlmLockRegistry(fake.client("app"), "app").obtain("key");
+      Callable<Boolean> runsAnotherTask =
+          () -> {
+            var other = CompletableFuture.runAsync(() -> {}, pool);
+            for (int i = 0; i < 20; i++) { // a release may be done before the unlock waits
+              lock.lock();
+              lock.unlock();
+            }
+            return other.isDone();
+          };
+      assertFalse(pool.submit(runsAnotherTask).get());
     }
   }
 

@@ -23,11 +23,13 @@ import java.util.concurrent.locks.Lock;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
-import org.springframework.beans.factory.support.DefaultListableBeanFactory;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.integration.support.locks.LockRegistry;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 import org.springframework.transaction.support.DefaultTransactionStatus;
+import org.springframework.transaction.support.ResourceHolderSupport;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
@@ -309,11 +311,23 @@ class TransactionsTest {
   }
 
   @Test
-  void newHoldDoesNotSaveATransactionThatHasLostOne() {
+  void retryAfterALossLeavesTheTransactionsLockAlone() {
     assertRollsBack(() -> {
       lock.lock();
       fake.revoke(NAME);
       assertThrows(LockLostException.class, lock::unlock);
+      assertThrows(LockLostException.class, lock::tryLock);
+      assertThrows(LockLostException.class, lock::tryLock);
+    });
+    assertEnds("rollback, taken");
+  }
+
+  @Test
+  void newHoldDoesNotSaveATransactionThatHasLostOne() {
+    assertRollsBack(() -> {
+      lock.lock();
+      fake.revoke(NAME);
+      assertFalse(lock.isHeldByCurrentThread());
       transaction(PROPAGATION_REQUIRES_NEW, this::lockAndUnlock);
       lockAndUnlock();
     });
@@ -343,14 +357,22 @@ class TransactionsTest {
     assertEnds("commit, free", "commit, taken");
   }
 
-  @Test
-  void applicationNeedsNoSpringTx() throws Exception {
+  @ParameterizedTest
+  @ValueSource(
+      strings = {
+        "org.springframework.transaction.",
+        "org.springframework.jdbc.",
+        "org.springframework.orm.",
+        "org.springframework.test.",
+        "org.hibernate."
+      })
+  void applicationNeedsNoOptionalLibrary(String missing) throws Exception {
     URL[] module = {DlmLockRegistry.class.getProtectionDomain().getCodeSource().getLocation()};
-    var withoutTransactions =
+    var loader =
         new URLClassLoader(module, getClass().getClassLoader()) {
           @Override
           protected Class<?> loadClass(String name, boolean resolve) throws ClassNotFoundException {
-            if (name.startsWith("org.springframework.transaction.")) {
+            if (name.startsWith(missing)) {
               throw new ClassNotFoundException(name);
             }
             return name.startsWith("dlm.spring.")
@@ -358,25 +380,22 @@ class TransactionsTest {
                 : super.loadClass(name, resolve);
           }
         };
-    try (withoutTransactions) {
+    try (loader) {
       var isolated =
           (LockRegistry)
-              withoutTransactions
+              loader
                   .loadClass(DlmLockRegistry.class.getName())
                   .getConstructor(Dlm.class, String.class)
                   .newInstance(client, "app");
       Lock plain = isolated.obtain("key");
-      plain.lock();
+      TransactionSynchronizationManager.bindResource(this, new ResourceHolderSupport() {});
+      try {
+        plain.lock();
+      } finally {
+        TransactionSynchronizationManager.unbindResource(this);
+      }
       assertTrue(isTaken());
       plain.unlock();
     }
-  }
-
-  /** This module's tests run without the JTA API, as many applications do. */
-  @Test
-  void anotherManagerIsNotTakenForJta() {
-    var beans = new DefaultListableBeanFactory();
-    beans.registerSingleton("manager", manager);
-    assertFalse(LockedInvocation.usesJta(beans));
   }
 }

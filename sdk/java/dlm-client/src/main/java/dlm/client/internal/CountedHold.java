@@ -25,7 +25,7 @@ final class CountedHold {
   private final AtomicLong entries = new AtomicLong();
   private final AtomicLong cleanEntries = new AtomicLong();
 
-  /** Whether its thread has been told that it is lost. Only that thread uses this. */
+  /** Whether its thread has asked, and been told that it is lost. Only that thread uses this. */
   private boolean reportedLost;
 
   CountedHold(Hold hold, boolean shared, Consumer<CountedHold> beforeRelease) {
