@@ -12,6 +12,7 @@ import dlm.client.Hold;
 import dlm.client.InvalidArgumentException;
 import dlm.client.LeaderObserver;
 import dlm.client.LockLostException;
+import dlm.client.LockRequest;
 import dlm.client.LockState;
 import dlm.client.NotAcquiredException;
 import dlm.client.NotFoundException;
@@ -28,12 +29,17 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 
 /** The conformance driver for the Java client. Go's package protocol describes the commands. */
 public class Driver {
@@ -97,6 +103,7 @@ public class Driver {
   private final Map<Long, Dlm> clients = new ConcurrentHashMap<>();
   private final Map<Long, Acquire> acquires = new ConcurrentHashMap<>();
   private final Map<Long, Hold> holds = new ConcurrentHashMap<>();
+  private final Map<Long, Runnable> unlocks = new ConcurrentHashMap<>();
   private final Map<Long, LeaderObserver> observers = new ConcurrentHashMap<>();
   private final Map<Long, Worker> workers = new ConcurrentHashMap<>();
 
@@ -166,7 +173,7 @@ public class Driver {
       case "appends" -> reply.put("offsets", offsets(beginAppends(command)));
       case "delete" -> hold(command).delete(command.text("file"));
       case "extend" -> hold(command).extend(command.duration("hold_limit"));
-      case "release" -> hold(command).close();
+      case "release" -> release(command);
       case "finish" -> finish(command, reply);
       case "read" -> reply.put("value", read(command));
       case "list" ->
@@ -184,6 +191,8 @@ public class Driver {
       case "leave" -> requireNonNull(workers.get(command.number("hold"))).leave();
       case "divided" -> requireNonNull(workers.get(command.number("hold"))).await();
       case "relock" -> relock(command, reply);
+      case "reenter" -> reenter(command);
+      case "timed_get" -> timedGet(command);
       case "misbehave" -> misbehavior.begin(command.text("text"));
       case "interrupt" -> Misbehavior.interruptJobs(client(command), command);
       default -> throw new UnsupportedOperationException(command.op());
@@ -230,6 +239,57 @@ public class Driver {
       reply.put("tokens", List.of(Long.toString(first), Long.toString(lock.hold().token())));
     } finally {
       lock.unlock();
+    }
+  }
+
+  @SuppressWarnings("LockNotBeforeTry") // a later command unlocks
+  private void reenter(Command command) throws InterruptedException, ExecutionException {
+    FencedLock lock = Acquire.request(client(command), command).asLock();
+    ExecutorService owner =
+        Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().factory());
+    unlocks.put(command.id(), () -> CompletableFuture.runAsync(lock::unlock, owner).join());
+    owner
+        .submit(() -> {
+          lock.lock();
+          awaitLoss(lock.hold());
+          tryAsHelper(lock);
+          tryAsHelper(lock);
+          return true;
+        })
+        .get();
+  }
+
+  private static void tryAsHelper(FencedLock lock) {
+    try {
+      if (lock.tryLock()) {
+        lock.unlock();
+      }
+    } catch (LockLostException expected) {
+      // A helper may catch it, and try again.
+    }
+  }
+
+  private void release(Command command) {
+    unlocks.getOrDefault(command.number("hold"), () -> hold(command).close()).run();
+  }
+
+  /** Does nothing after the timeout, so only the library can withdraw the acquire. */
+  private void timedGet(Command command) throws InterruptedException, ExecutionException {
+    LockRequest request = Acquire.request(client(command), command).waitAtMost(Duration.ofHours(1));
+    CompletableFuture<?> future =
+        switch (command.text("text")) {
+          case "acquire" -> request.acquireAsync();
+          case "dependent" -> request.acquireAsync().thenApply(hold -> hold);
+          case "try" -> request.tryAcquireAsync();
+          default -> throw new UnsupportedOperationException(command.text("text"));
+        };
+    try {
+      if (Optional.empty()
+          .equals(future.get(command.duration("wait").toNanos(), TimeUnit.NANOSECONDS))) {
+        throw new NotAcquiredException("the lock is busy");
+      }
+    } catch (TimeoutException e) {
+      throw new NotAcquiredException(e.toString());
     }
   }
 
