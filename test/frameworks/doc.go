@@ -10,5 +10,7 @@
 // TOKEN is the fencing token of the run. A run that is killed or loses its lock has no end. The
 // runs of a job must never interleave, and must resume after each fault.
 //
+// TestSpringUpdates counts concurrent updates under Spring's locks, on PostgreSQL and MariaDB.
+//
 // The Java README's Kotlin recipe is tested here too, because its compiler is too slow for CI.
 package frameworks

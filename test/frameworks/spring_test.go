@@ -18,12 +18,14 @@ const (
 // The ShedLock job "report" outlasts defaultTTL, so it overlaps unless a lost lock stays taken.
 var springJobs = []string{"report", "settle", "dispatch"}
 
+var bootVersions = []string{"3.5.16", "4.2.1"} // with Spring Integration 6 and 7
+
 func TestSpring(t *testing.T) {
 	skipUnlessEnabled(t)
 	t.Parallel()
-	maven(t, "../../sdk/java", "-Dmaven.test.skip", "install")
+	installJars(t)
 	// Each subtest builds before it turns parallel, because the builds share Maven's repository.
-	for _, boot := range []string{"3.5.16", "4.2.1"} { // with Spring Integration 6 and 7
+	for _, boot := range bootVersions {
 		t.Run(boot, func(t *testing.T) {
 			example := buildSpring(t, todaysExample(t), "-Dspring-boot.version="+boot)
 			t.Parallel()
@@ -69,11 +71,14 @@ func releasedExample(t *testing.T) string {
 
 	pom := filepath.Join(project, "pom.xml")
 	versions := regexp.MustCompile(`(<artifactId>dlm-.*</artifactId>\s+<version>)[^<]+`)
-	today := readTrimmed(t, "../../cmd/internal/origin/VERSION")
-	updated := versions.ReplaceAllString(readTrimmed(t, pom), "${1}"+today)
+	updated := versions.ReplaceAllString(readTrimmed(t, pom), "${1}"+todaysVersion(t))
 	check(t, os.WriteFile(pom, []byte(updated), 0o644))
 	return project
 }
+
+func todaysVersion(t *testing.T) string { return readTrimmed(t, "../../cmd/internal/origin/VERSION") }
+
+func installJars(t *testing.T) { maven(t, "../../sdk/java", "-Dmaven.test.skip", "install") }
 
 func readTrimmed(t *testing.T, file string) string {
 	text, err := os.ReadFile(file)
