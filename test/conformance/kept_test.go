@@ -85,6 +85,7 @@ func newCertificate(r *run) {
 		flags:   []string{"--tls-cert", serverCert, "--tls-key", serverKey, "--tls-client-ca", ca.Cert},
 		options: []client.Option{client.WithTLS(ca.Cert, oldCert, oldKey)},
 	})
+	r.permit("new")
 	ownCert, ownKey := filepath.Join(dir, "own.crt"), filepath.Join(dir, "own.key")
 	deploy := func(cert, key string) {
 		for from, to := range map[string]string{cert: ownCert, key: ownKey} {

@@ -31,6 +31,8 @@ class Credentials(unittest.TestCase):
         parts = [pathlib.Path("certs", name).read_text() for name in ("own.crt", "own.key")]
         pathlib.Path("own.pem").write_text("".join(parts))
         with Server(*TLS.split(), operator=ADMIN.split()) as server:
+            for who in "cron", "own":
+                server.dlm("rights", "add", who, "acquire", "*", *ADMIN.split())
             server.dlm("rights", "token", "cron", "--file", "token", *ADMIN.split())
             for case in json.loads((ROOT / "sdk/testdata/credentials.json").read_text()):
                 options = {name.replace("File", "_file"): path for name, path in case["options"].items()}

@@ -16,6 +16,7 @@ process.chdir(temporary());
 for (const args of ["ca", "issue server --host 127.0.0.1", "issue admin", "issue own"]) command(["certs", ...args.split(" ")]);
 writeFileSync("own.pem", readFileSync("certs/own.crt") + readFileSync("certs/own.key"));
 const [server, plain] = await Promise.all([startServer(TLS, ADMIN), realServer()]);
+for (const who of ["cron", "own"]) server.dlm("rights", "add", who, "acquire", "*", ...ADMIN);
 server.dlm("rights", "token", "cron", "--file", "token", ...ADMIN);
 
 function withVariables(env, create) {
