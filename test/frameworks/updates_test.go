@@ -66,15 +66,19 @@ func TestSpringUpdates(t *testing.T) {
 	t.Setenv("DLM_SERVER", serving.Address)
 
 	for _, boot := range bootVersions {
-		project := t.TempDir()
-		check(t, os.CopyFS(project, os.DirFS("testdata/bank")))
-		command := buildSpring(t, project, "-Dspring-boot.version="+boot, "-Ddlm.version="+todaysVersion(t))
-		for _, db := range databases {
-			for _, openInView := range []bool{true, false} {
-				t.Run(fmt.Sprintf("%s/%s/open-in-view=%t", boot, db.name, openInView), func(t *testing.T) {
-					tryAllDeposits(t, startBank(t, command(0), db, openInView), db, openInView)
-				})
-			}
+		t.Run(boot, func(t *testing.T) { tryOnBoot(t, boot, databases) })
+	}
+}
+
+func tryOnBoot(t *testing.T, boot string, databases []database) {
+	project := t.TempDir()
+	check(t, os.CopyFS(project, os.DirFS("testdata/bank")))
+	command := buildSpring(t, project, "-Dspring-boot.version="+boot, "-Ddlm.version="+todaysVersion(t))
+	for _, db := range databases {
+		for _, openInView := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s/open-in-view=%t", db.name, openInView), func(t *testing.T) {
+				tryAllDeposits(t, startBank(t, command(0), db, openInView), db, openInView)
+			})
 		}
 	}
 }
