@@ -29,7 +29,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -83,6 +82,9 @@ public class Driver {
           "pool-tries",
           "thread-locks",
           "fleets",
+          "inherited-token",
+          "expiry-field",
+          "strict-threads",
           "libc");
 
   private static final Map<Class<?>, String> ERRORS =
@@ -276,18 +278,14 @@ public class Driver {
   /** Does nothing after the timeout, so only the library can withdraw the acquire. */
   private void timedGet(Command command) throws InterruptedException, ExecutionException {
     LockRequest request = Acquire.request(client(command), command).waitAtMost(Duration.ofHours(1));
-    CompletableFuture<?> future =
+    CompletableFuture<Hold> future =
         switch (command.text("text")) {
           case "acquire" -> request.acquireAsync();
           case "dependent" -> request.acquireAsync().thenApply(hold -> hold);
-          case "try" -> request.tryAcquireAsync();
           default -> throw new UnsupportedOperationException(command.text("text"));
         };
     try {
-      if (Optional.empty()
-          .equals(future.get(command.duration("wait").toNanos(), TimeUnit.NANOSECONDS))) {
-        throw new NotAcquiredException("the lock is busy");
-      }
+      future.get(command.duration("wait").toNanos(), TimeUnit.NANOSECONDS).close();
     } catch (TimeoutException e) {
       throw new NotAcquiredException(e.toString());
     }
