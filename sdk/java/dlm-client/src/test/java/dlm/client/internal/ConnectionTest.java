@@ -68,7 +68,9 @@ class ConnectionTest {
     server.dlm("rights token cron --file token" + ADMIN);
     server.dlm("rights token shop --file shop-token" + ADMIN);
     // A quota gives sessions owners.
-    Files.writeString(file("rights"), server.dlm("rights" + ADMIN) + "* quota sessions=1000\n");
+    Files.writeString(
+        file("rights"),
+        server.dlm("rights" + ADMIN) + "* acquire,append *\n* quota sessions=1000\n");
     server.dlm("rights set rights" + ADMIN);
   }
 
