@@ -169,5 +169,5 @@ func runSingle(e *engine) {
 
 	recreated.Kill()
 	run("--insecure", "--allow-forgetting-locks")
-	e.must(dlm("acquire nightly --wait 0").Run())
+	e.must(dlm("acquire nightly --ttl 10m --wait 0").Run())
 }
