@@ -18,4 +18,9 @@ func TestRestoreRefusesAWaitBelowATTLOfItsBackup(t *testing.T) {
 		dlm restore b --data confirmed --wait 1m --yes
 		dlm restore b --data at-once --now`,
 		"longest TTL", "Use --wait 10m0s, or stop such jobs and add --yes", "1m00s after the start")
+
+	restored := t.TempDir()
+	wantOutput(t, addr, "set -e; dlm backup b; dlm restore b --wait 1h --data "+restored, "restored to")
+	addr, _ = startServerOn(t, restored)
+	wantOutput(t, addr, "set -e; dlm backup b; exits 2 dlm restore b --data again --wait 1m", "still waiting for older leases")
 }

@@ -19,6 +19,10 @@ const maxNamedSessions = 20
 func refuseShortWait(e *offline.ShortWaitError) error {
 	var list strings.Builder
 	for _, l := range e.Longer[:min(len(e.Longer), maxNamedSessions)] {
+		if l.Session == 0 {
+			fmt.Fprintf(&list, "  the cluster was itself still waiting for older leases, for %s\n", human.Span(l.TTL))
+			continue
+		}
 		fmt.Fprintf(&list, "  session %d, TTL %s", l.Session, human.Span(l.TTL))
 		if l.Label != "" || l.Who != "" {
 			list.WriteString(": " + lockview.Party{Session: l.Session, Label: l.Label, Client: l.Who}.Who())
