@@ -122,12 +122,16 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 	if err != nil {
 		return nil, err
 	}
+	operator, err := o.TLS.operator()
+	if err != nil {
+		return nil, err
+	}
 	return replica.Start(replica.Config{
 		Self: self, Join: join, StartChance: start,
 		MemberID:      self.GetId(),
 		Version:       o.Version,
 		VersionLimit:  limit,
-		Operator:      o.TLS.operator(),
+		Operator:      operator,
 		InflightBytes: testhook.InflightBytes(o.Dir),
 		SnapshotBytes: o.SnapshotBytes,
 		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,

@@ -18,7 +18,7 @@ func flagGroups() []help.FlagGroup {
 		{Title: "Cluster", Flags: []string{
 			"join", "name", "peer-secret", "rejoin", "linger", "linger-for", "allow-shared-address", "allow-forgetting-locks",
 		}},
-		{Title: "TLS", Flags: []string{"tls-cert", "tls-key", "tls-client-ca", "insecure"}},
+		{Title: "TLS", Flags: []string{"tls-cert", "tls-key", "tls-client-ca", "operator", "operator-cert", "insecure"}},
 		{Title: "OpenID Connect", Flags: []string{
 			"oidc-issuer", "oidc-audience", "oidc-issuer-audience", "oidc-ca", "oidc-token-file",
 		}},

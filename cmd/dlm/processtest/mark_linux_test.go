@@ -170,7 +170,7 @@ func TestMarkUnderPermissions(t *testing.T) {
 	stop()
 	addr, _ := startServerOn(t, data, func(o *grpcserver.Options) {
 		o.TLS = serverTLS(filepath.Join(dir, "certs"))
-		o.TLS.Operator = "ops"
+		o.TLS.OperatorCert = filepath.Join(dir, "certs", "ops.crt")
 	})
 	wantOutput(t, addr, `export C=`+dir+`/certs; export DLM_CA=$C/ca.crt DLM_CERT=$C/ops.crt DLM_KEY=$C/ops.key
 		`+withLab+withMarks+`
