@@ -122,7 +122,7 @@ func TestDenialNamesTheCommand(t *testing.T) {
 		"bob acquire db":     {Verb: permission.Acquire, Name: "db"},
 		"bob operate":        {Verb: permission.Operate},
 		"bob read 'web/*'":   {Verb: permission.Read, Name: "web/", Prefix: true},
-		"bob append '$(id)'": {Verb: permission.Append, Name: "$(id)"},
+		"bob append '$HOME'": {Verb: permission.Append, Name: "$HOME"},
 		"-- bob share --yes": {Verb: permission.Share, Name: "--yes"},
 		"bob acquire NAME":   {Verb: permission.Acquire, Name: "*"},
 		"bob revoke NAME":    {Verb: permission.Revoke, Name: "a\u202eb"},

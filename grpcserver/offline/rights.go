@@ -19,3 +19,6 @@ func IgnoredQuotas(text, current string) []acl.Problem { return core.IgnoredQuot
 
 // WithoutRules returns those clients to which a valid text of permissions gives no permission at all.
 func WithoutRules(text string, clients []string) []string { return core.WithoutRules(text, clients) }
+
+// WithoutLocks returns those clients that could take no lock under a valid text with rules.
+func WithoutLocks(text string, clients []string) []string { return core.WithoutLocks(text, clients) }

@@ -1,6 +1,8 @@
 package acl
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -8,21 +10,25 @@ import (
 	"dlm/internal/shell"
 )
 
-// AnyName stands in a command for a name that its reader has to fill in.
-const AnyName = "NAME"
+// These stand in a command for the words that its reader has to fill in.
+const (
+	AnyName   = "NAME"
+	anyClient = "WHO"
+)
 
 // AddCommand returns the shell command that adds a rule. Clients choose these words and operators paste
 // the command, so a word that could hide something, or that would stand for other clients, is left out.
 func AddCommand(who, permissions string, names ...string) string {
-	if !isPlain(who) || strings.HasSuffix(who, "*") || strings.HasPrefix(who, "@") && !IsWorkload(who) {
-		who = "WHO"
+	isGroup := strings.Contains(who, "*") || strings.HasPrefix(who, "@") && !IsWorkload(who)
+	if isGroup || !isPlain(who) {
+		who = anyClient
 	}
-	words := []string{shell.Quote(who), permissions}
+	words := []string{argument(who, false), permissions}
 	for _, name := range names {
 		if !isPlain(name) {
 			name = AnyName
 		}
-		words = append(words, shell.Quote(name))
+		words = append(words, argument(name, true))
 	}
 	looksLikeFlag := func(word string) bool { return strings.HasPrefix(strings.TrimPrefix(word, "'"), "-") }
 	if slices.ContainsFunc(words, looksLikeFlag) {
@@ -37,20 +43,52 @@ func isPlain(word string) bool {
 	return word != "" && !strings.ContainsFunc(word, risky)
 }
 
-// Rule returns the line that gives a client some permissions on names.
-func Rule(who, permissions string, names ...string) string {
-	return Line{Words: append([]string{who, permissions}, names...)}.String()
+// argument quotes a word for the shell, and first for [Rule] if it looks like a mistake.
+func argument(word string, isLock bool) string {
+	if typoIn(word, isLock) != "" {
+		word = strconv.Quote(word)
+	}
+	return shell.Quote(word)
 }
 
-// Add returns a text with a rule at its end, unless it has that line already.
-func Add(text, rule string) string {
-	if statements(text)[rule] {
-		return text
+// Rule returns the line for the arguments of a command: a client, its permissions, and names. As in a
+// file, a word in double quotes is taken literally, and any other is checked for mistakes.
+func Rule(args ...string) (string, error) {
+	words := make([]string, len(args))
+	for i, arg := range args {
+		if arg == AnyName || arg == anyClient {
+			return "", fmt.Errorf("replace %s by a real name; for a lock, that may be a prefix such as 'deploy/*'", arg)
+		}
+		words[i] = Quote(arg)
+		if literal, err := strconv.Unquote(arg); err == nil && arg[0] == '"' {
+			words[i] = strconv.Quote(literal)
+		}
 	}
-	if text != "" && !strings.HasSuffix(text, "\n") {
-		text += "\n"
+	rule := strings.Join(words, " ")
+	if what := Lines(rule)[0].problem(); what != "" {
+		return "", errors.New(what)
 	}
-	return text + rule + "\n"
+	return rule, nil
+}
+
+// Add returns a text with those rules at its end that it does not have yet.
+func Add(text, rules string) string {
+	present := statements(text)
+	for _, l := range Lines(rules) {
+		if len(l.Words) == 0 || present[l.String()] {
+			continue
+		}
+		if text != "" && !strings.HasSuffix(text, "\n") {
+			text += "\n"
+		}
+		text += l.Text + "\n"
+	}
+	return text
+}
+
+// FirstRules returns the rules of a client that may operate, lock and append.
+func FirstRules(who string) string {
+	return fmt.Sprintf("%s operate\n%[1]s acquire,append *\n", Quote(who))
 }
 
 // TokenOwners returns the client of each token that is not withdrawn.

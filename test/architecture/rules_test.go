@@ -37,6 +37,7 @@ const (
 	acl      = "dlm/internal/acl"
 	named    = "dlm/internal/inventory"
 	jobtoken = "dlm/internal/jobtoken"
+	shell    = "dlm/internal/shell"
 	jwttext  = "dlm/internal/jwttext"
 	oidc     = "dlm/grpcserver/internal/oidc"
 	founding = "dlm/internal/bootstrap"
@@ -289,12 +290,13 @@ var rules = []rule{
 	{pkg: secrets, why: "which secrets match is a function of the text of their file", pure: true},
 	{
 		pkg: acl, why: "the text of the permissions is split in one way for the lock table, the client and the command line",
-		ours: []string{jwttext}, pure: true,
+		ours: []string{jwttext, shell}, pure: true,
 		except: map[string]string{
 			"time.Time": calendar, "time.Unix": calendar, "time.ParseInLocation": calendar, "time.UTC": calendar,
 			"time.RFC3339": calendar, "time.DateOnly": calendar,
 		},
 	},
+	{pkg: shell, why: "it only quotes words", pure: true},
 	{pkg: jwttext, why: "it only searches text", pure: true, except: map[string]string{"regexp": "a match depends only on the text"}},
 	{pkg: "dlm/test/kit/children", why: "the tests of any package may import it"},
 	{pkg: "dlm/test/kit/gobuild", why: "the tests of any package may import it"},
@@ -442,7 +444,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/...", why: "commands are thin: they start the server's shell, use the client, or run the simulator, and reach below these for nothing",
-		ours:   []string{memberid, api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, deadlock, jobtoken, jwttext, labels, named, reach, refusal, samefile, secrets, slewed, steady, textfile, whole, holdend},
+		ours:   []string{memberid, api, "dlm/grpcserver", "dlm/grpcserver/", "dlm/client", "dlm/sim", "dlm/sim/", "dlm/loadgen", "dlm/cmd/", "dlm/wal/osfs", acl, certs, deadlock, shell, jobtoken, jwttext, labels, named, reach, refusal, samefile, secrets, slewed, steady, textfile, whole, holdend},
 		theirs: []string{"github.com/spf13/cobra", "github.com/spf13/cobra/doc", "github.com/spf13/pflag", "golang.org/x/sys/unix", "golang.org/x/sync/errgroup", grpc, grpc + "/", protobuf},
 	},
 	{

@@ -45,7 +45,7 @@ func TestRightsAdd(t *testing.T) {
 		exits 2 as admin rights add @nobody read a
 		exits 2 as admin rights add $(cat ci.token) read a 2>refusal
 		exits 1 grep -f ci.token refusal`,
-		"loses access, including ci.\nNothing was changed", "+ cron acquire cron/*\n+ admin operate\n", "nothing to do",
+		"could then take no lock: ci.\nNothing was changed", "+ cron acquire cron/*\n+ admin operate\n+ admin acquire,append *\n", "nothing to do",
 		"until late has a rule: dlm rights add late acquire,append NAME", "allowed by line")
 
 	wantOutput(t, addr, asCertificate(certs)+`
@@ -68,7 +68,7 @@ func TestRuleForEverybody(t *testing.T) {
 		as admin rights | grep -v '^\* ' | as admin rights set -
 		as admin status >status
 		exits 1 grep -F 'The rule' status`,
-		"The rule '"+acl.Everybody+"' lets every certificate", "restricts nobody")
+		"The rule '"+acl.Everybody+"' lets every certificate", "restricts nobody", "without the * line, every client")
 }
 
 func TestServerWithoutTLSIsNotReadyWhileItDeniesEverybody(t *testing.T) {

@@ -19,10 +19,10 @@ func (g Grant) String() string {
 		return acl.AddCommand(g.Who, "acquire,append", acl.AnyName)
 	case g.Need.Verb == Operate:
 		return acl.AddCommand(g.Who, verb)
+	case strings.Contains(g.Need.Name, "*"): // in a rule, that is a wildcard
+		return acl.AddCommand(g.Who, verb, acl.AnyName)
 	case g.Need.Prefix:
 		return acl.AddCommand(g.Who, verb, g.Need.Name+"*")
-	case strings.HasSuffix(g.Need.Name, "*"): // as a rule it would be a prefix, and allow more
-		return acl.AddCommand(g.Who, verb, acl.AnyName)
 	}
 	return acl.AddCommand(g.Who, verb, g.Need.Name)
 }

@@ -35,7 +35,7 @@ PERMISSIONS is a list with commas of acquire, share, read, append, revoke, pools
 operate need a NAME. A trailing * matches a prefix; quote it, or the shell inserts the names of files.
 
 A cluster's first rule locks out every client that no rule names, so it requires --yes. dlm then also
-gives you operate. A rule beside the line '` + acl.Everybody + `' requires --yes too.
+keeps your own access. A rule beside the line '` + acl.Everybody + `' requires --yes too.
 
 To change or remove a rule, use 'dlm rights set'.`,
 		Example: `  dlm rights add alice acquire,append 'deploy/*' --yes`,
@@ -57,13 +57,12 @@ To change or remove a rule, use 'dlm rights set'.`,
 }
 
 // parse makes the rule, and refuses one that a file of permissions could not have.
-func (a *ruleAddition) parse(cmd *cobra.Command, args []string) error {
+func (a *ruleAddition) parse(cmd *cobra.Command, args []string) (err error) {
 	if len(args) < 2 {
 		return fmt.Errorf("rights add: missing client or permissions; usage: dlm rights %s", cmd.Use)
 	}
-	a.rule = acl.Rule(args[0], args[1], args[2:]...)
-	if problems := acl.Lint(a.rule, ""); len(problems) > 0 {
-		return fmt.Errorf("rights add: %s", problems[0].What)
+	if a.rule, err = acl.Rule(args...); err != nil {
+		return fmt.Errorf("rights add: %w", err)
 	}
 	if !acl.Restricts(a.rule) {
 		return fmt.Errorf("rights add: %q is no permission; roles and quotas need 'dlm rights set'", args[1])
@@ -122,7 +121,8 @@ func (a *ruleAddition) edit(ctx context.Context, c *client.Client, current strin
 	return next, loss, err
 }
 
-// keepOperator adds the rule without which the cluster would refuse its first ones.
+// keepOperator gives the caller the rules that it would have in a new cluster, unless it may operate
+// under the text. Otherwise the cluster would refuse that.
 func keepOperator(ctx context.Context, c *client.Client, text string) (string, error) {
 	self, err := c.TestRight(ctx, "", "operate", "")
 	if err != nil || offline.CheckLockout("", text, self.Who, "") == nil {
@@ -132,5 +132,5 @@ func keepOperator(ctx context.Context, c *client.Client, text string) (string, e
 		return "", exit.Usagef("you are not authenticated, so the first rule must leave the cluster an operator.\n" +
 			"Nothing was changed. Create a token with 'dlm rights token NAME', and begin with 'dlm rights add NAME operate --yes'.")
 	}
-	return acl.Add(text, acl.Rule(self.Who, "operate")), nil
+	return acl.Add(text, acl.FirstRules(self.Who)), nil
 }

@@ -23,8 +23,8 @@ func confirmFirst(ctx context.Context, c *client.Client, text string) error {
 	return exit.Usagef("these are the first rules: %s.\nNothing was changed. Use --yes to apply them.", loss)
 }
 
-// lossOfAccess says whom a cluster's first rules lock out. The cluster knows only the clients that have a
-// session or an access token.
+// lossOfAccess says whom a text locks out of a cluster that has admitted everybody. The cluster knows
+// only the clients that have a session or an access token.
 func lossOfAccess(ctx context.Context, c *client.Client, text string) (string, error) {
 	known := map[string]bool{}
 	for _, who := range acl.TokenOwners(text) {
@@ -36,10 +36,10 @@ func lossOfAccess(ctx context.Context, c *client.Client, text string) (string, e
 		}
 		known[s.GetWho()] = true
 	}
-	losers := offline.WithoutRules(text, slices.Sorted(maps.Keys(known)))
-	const everybody = "every client that they do not name loses access"
+	losers := offline.WithoutLocks(text, slices.Sorted(maps.Keys(known)))
+	const everybody = "every client that no rule names loses access"
 	if len(losers) == 0 {
-		return everybody + ", although none has a session or an access token now", nil
+		return everybody + ". Those that have a session or an access token now can still lock", nil
 	}
 	if losers[0] == "" {
 		losers[0] = "all unauthenticated clients"
@@ -47,5 +47,5 @@ func lossOfAccess(ctx context.Context, c *client.Client, text string) (string, e
 	if more := len(losers) - maxShown; more > 0 {
 		losers = append(losers[:maxShown], fmt.Sprintf("and %d more", more))
 	}
-	return everybody + ", including " + human.Printable(strings.Join(losers, ", ")), nil
+	return everybody + ". These could then take no lock: " + human.Printable(strings.Join(losers, ", ")), nil
 }

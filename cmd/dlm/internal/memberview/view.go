@@ -38,7 +38,7 @@ type Member struct {
 
 	DiskLacksInodes bool   `json:"disk_lacks_inodes" doc:"disk_level is above 0 for lack of inodes, not of bytes"`
 	CompatibleWith  string `json:"compatible_with,omitempty" doc:"the release for which its --compatible-with keeps the data readable"`
-	HoldsFormatBack bool   `json:"holds_format_back,omitempty" doc:"it keeps the cluster from writing a newer log format: it is silent, runs an earlier release, or has --compatible-with"`
+	HoldsFormatBack bool   `json:"holds_format_back,omitempty" doc:"it keeps the cluster from writing a newer log format: it is silent, is not upgraded, or has --compatible-with"`
 
 	StalledSecs float64   `json:"stalled_seconds,omitempty" doc:"for the leader of a cluster that cannot commit: how long its pending log entries have made no progress"`
 	Lagging     bool      `json:"lagging,omitempty" doc:"the cluster cannot commit, and this voter has not stored the oldest pending entry"`
