@@ -53,6 +53,12 @@ class Starters(unittest.TestCase):
         self.fail_to_acquire()
         self.start_and_release(lambda: asyncio.run(acquire()))
 
+    def test_thread_of_a_task_with_an_event_loop(self) -> None:
+        async def main() -> None:
+            self.test_thread_with_an_event_loop()
+
+        asyncio.run(main())
+
     def test_executor(self) -> None:
         async def main() -> None:
             self.fail_to_acquire()

@@ -58,7 +58,17 @@ def _inherited_except_by_thread() -> Caller | None:
     if first is None or first.get(_current) is not known:
         return known
     is_call_of_task = known.is_task() and not asyncio._get_running_loop() and not _is_current(first)
-    return known if is_call_of_task else None
+    return known if is_call_of_task and not _serves_other_loop(known.task()) else None
+
+
+def _serves_other_loop(task: Any) -> bool:
+    """Reports whether this thread is known to run `to_thread` for another event loop than the task's."""
+    thread, loop = threading.current_thread(), task.get_loop()
+    if not thread.name.startswith("asyncio_") or not hasattr(loop, "_default_executor"):
+        return False
+    # The executor lists a thread only after its start, but the thread's first argument refers to it.
+    executor = next(iter(getattr(thread, "_args", ())), None)
+    return isinstance(executor, weakref.ref) and executor() is not loop._default_executor
 
 
 def _is_current(context: contextvars.Context) -> bool:
