@@ -267,8 +267,8 @@ var rules = []rule{
 		ours: []string{"dlm/client", "dlm/grpcserver", memnet, testhook}, theirs: []string{grpc, grpc + "/"},
 	},
 	{
-		pkg: "dlm/test/wholecluster", why: "it runs real servers and clients through their public API, on the simulator's disk; core, replica and backup are for restoring and recovering onto that disk, testhook scales a limit to it, and certs and issuer make credentials",
-		ours:   []string{api, "dlm/client", "dlm/grpcserver", "dlm/grpcserver/readiness", "dlm/sim/simdisk", "dlm/wal", "dlm/wal/vfs", "dlm/core", "dlm/replica", "dlm/replica/backup", "dlm/internal/testhook", certs, "dlm/test/kit/issuer"},
+		pkg: "dlm/test/wholecluster", why: "it runs real servers and clients through their public API, on the simulator's disk; core, replica, offline and backup are for restoring and recovering onto that disk, testhook scales a limit to it, and certs and issuer make credentials",
+		ours:   []string{api, "dlm/client", "dlm/grpcserver", "dlm/grpcserver/offline", "dlm/grpcserver/readiness", "dlm/sim/simdisk", "dlm/wal", "dlm/wal/vfs", "dlm/core", "dlm/replica", "dlm/replica/backup", "dlm/internal/testhook", certs, "dlm/test/kit/issuer"},
 		theirs: []string{"pgregory.net/rapid"},
 	},
 	{
