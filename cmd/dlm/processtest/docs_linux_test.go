@@ -270,6 +270,7 @@ var notRun = map[string]string{
 	"members bootstrap": "TestFound has servers that wait",
 	"members remove":    "it needs a group, as TestMembers has",
 	"members keep":      "the same",
+	"rights add":        "it needs certificates, as TestRightsAdd has",
 	"rights set":        "it needs certificates, as TestSecurity has",
 	"members replace":   "the same",
 	"members transfer":  "the same",

@@ -93,7 +93,8 @@ func requireListed(args []string, code int) int {
 
 // validArguments has the arguments with which a subcommand gets as far as contacting a server.
 var validArguments = map[string]string{
-	"lock": "a -- true", "acquire": "a --ttl 1m", "renew": "a --session 1", "change": "a --session 1 --shared",
+	"rights add": "alice operate",
+	"lock":       "a -- true", "acquire": "a --ttl 1m", "renew": "a --session 1", "change": "a --session 1 --shared",
 	"release": "a --session 1", "check": "a 1", "append": "a f --data x", "cat": "f", "rm": "f", "revoke": "a",
 	"members remove": "m", "members keep": "m", "members replace": "m n", "backup": "b",
 	"pools apply": "pool.yaml", "pools set": "p --size 1", "pools disable": "p 0", "pools enable": "p 0", "pools rm": "p",
@@ -140,7 +141,6 @@ var provocations = map[string]string{
 	"pools enable 73":     `dlm pools enable none 0`,
 	"pools rm 71":         `dlm pools rm p`,
 	"rights set 73":       `printf '# version 9\nalice operate\n' | dlm rights set - --yes`,
-	"rights token 73":     ``, // the permissions must change during ten attempts
 	"rights withdraw 73":  `dlm rights withdraw none`,
 	"backup 73":           `dlm backup b --data .`,
 	"restore 74":          `dlm backup b; truncate -s -1 b; dlm restore b --check`,

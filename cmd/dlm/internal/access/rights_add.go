@@ -38,7 +38,7 @@ A cluster's first rule locks out every client that no rule names, so it requires
 keeps your own access. A rule beside the line '` + acl.Everybody + `' requires --yes too.
 
 To change or remove a rule, use 'dlm rights set'.`,
-		Example: `  dlm rights add alice acquire,append 'deploy/*' --yes`,
+		Example: `  dlm rights add alice acquire,append 'deploy/*'`,
 		Args:    a.parse,
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {
