@@ -128,12 +128,12 @@ func TestDenialNamesTheCommand(t *testing.T) {
 		"bob revoke NAME":    {Verb: permission.Revoke, Name: "a\u202eb"},
 		"bob pools NAME":     {Verb: permission.Pools, Name: `a\'; id; '`},
 	} {
-		if got := c.authorize("bob", n).detail.String(); !strings.HasSuffix(got, ": dlm rights add "+want) {
+		if got := c.authorize("bob", n).Detail.String(); !strings.HasSuffix(got, ": dlm rights add "+want) {
 			t.Errorf("got %q, want the command for %s", got, want)
 		}
 	}
 	for who, want := range map[string]string{"carol": "carol", "*": "WHO", "@ops": "WHO", "Ann Lee": "'Ann Lee'"} {
-		got := c.authorize(who, permission.Need{Verb: permission.Any}).detail.String()
+		got := c.authorize(who, permission.Need{Verb: permission.Any}).Detail.String()
 		if !strings.HasSuffix(got, ": dlm rights add "+want+" acquire,append NAME") {
 			t.Errorf("%q is told %q", who, got)
 		}

@@ -70,6 +70,15 @@ var rules = []rule{
 		pkg: "dlm/core", why: "the lock table is a function of the log: it must not know how entries are stored, replicated or sent",
 		ours: []string{api, acl, jwttext, named, "dlm/core/internal/"}, theirs: []string{protobuf}, pure: true,
 	},
+	{pkg: "dlm/core/internal/reject", why: "it is only a reason and a text", ours: []string{api}, pure: true},
+	{
+		pkg: "dlm/core/internal/history", why: "it stores records, and knows no lock or session",
+		ours: []string{api, "dlm/core/internal/invariant"}, theirs: []string{protobuf}, pure: true,
+	},
+	{
+		pkg: "dlm/core/internal/request", why: "its checks cannot read a lock or a session",
+		ours: []string{api, named, "dlm/core/internal/reject"}, theirs: []string{protobuf}, pure: true,
+	},
 	{pkg: "dlm/core/internal/invariant", why: "it is only an error", pure: true},
 	{
 		pkg: "dlm/core/internal/container", why: "containers know nothing of locks",
