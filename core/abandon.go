@@ -27,7 +27,7 @@ func (c *Core) Abandons() (all []*dlmv1.Request) {
 // the result (G8). An Abandon has no answer, and does not renew the session.
 func (c *Core) abandon(r *dlmv1.Request, op *dlmv1.Abandon) {
 	s := c.sessions.byID[r.Session]
-	if c.version < Version2 || s == nil || s.instance != r.Instance {
+	if c.before(abandons) || s == nil || s.instance != r.Instance {
 		return
 	}
 	at := s.window.find(op.Sequence)

@@ -35,7 +35,7 @@ func (c *Core) raiseCounters(version, floor uint64) {
 	if floor == 0 {
 		return
 	}
-	if version >= Version6 {
+	if version >= sessionGap {
 		c.openGap()
 		c.sessions.lastID = max(c.sessions.lastID, plusGap(floor-1))
 	}
