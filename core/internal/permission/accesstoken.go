@@ -11,7 +11,7 @@ import (
 // to do with fencing tokens. The permissions list its SHA-256 hash, in hexadecimal:
 //
 //	ci  token  HASH
-//	ci  token  HASH  # @expires=2030-01-31       expires then; see core/credential.go
+//	ci  token  HASH  # @expires=2030-01-31       expires then; see core/access_credential.go
 //	ci  token  HASH  withdrawn  "laptop lost"    still identifies ci, but has no permissions
 
 // AccessToken is a token line of the permissions.

@@ -11,7 +11,7 @@
 //	alice    operate
 //	*        read            public/*               * is every authenticated client but a workload
 //	@oidc:ci:repo:acme/*  acquire  build/*          see workload.go
-//	ci       quota           locks=100              see core/quota.go
+//	ci       quota           locks=100              see core/access_quota.go
 //	ci       token           HASH                   see accesstoken.go
 //
 // Rules only allow. Whatever no rule allows is denied, unless the text has no rule at all.

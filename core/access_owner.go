@@ -13,7 +13,7 @@ import (
 //     is a name like any other.
 //   - A session remembers the credential that its owner used last (session.who). A withdrawn access
 //     token can act only for the sessions that remember it. So it cannot touch a session that its
-//     replacement has used. The same holds for an expired token (credential.go).
+//     replacement has used. The same holds for an expired token (access_credential.go).
 
 // isForeign reports whether the caller may not act for the session. It is false if s is nil.
 func (c *Core) isForeign(s *session, caller string) bool {

@@ -9,8 +9,8 @@ import (
 	"dlm/internal/inventory"
 )
 
-// A named pool has an inventory. This file has its state and the marks of its slots. named_apply.go
-// changes the inventory, and named_queue.go grants slots by the rule of package claims.
+// A named pool has an inventory. This file has its state and the marks of its slots. pool_named_apply.go
+// changes the inventory, and pool_named_queue.go grants slots by the rule of package claims.
 //
 // Each slot of a hold is a SlotRange of its own, with the slot's description as of the grant. A held
 // slot cannot be edited, so the description stays true, and every response that lists the hold has it. An

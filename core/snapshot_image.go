@@ -20,9 +20,9 @@ import (
 //	                        ^ about to change: encoded early
 //
 // It works like copy-on-write. A record that is about to change or be removed is encoded at that
-// moment (image_preserve.go), and the cursor skips it later. Early locks and files are buffered until
+// moment (snapshot_image_preserve.go), and the cursor skips it later. Early locks and files are buffered until
 // their section begins, so that a lock never precedes its sessions. A lock with many holds and
-// waiters is itself encoded in slices (image_split.go). The history comes last. Its messages never
+// waiters is itself encoded in slices (snapshot_image_split.go). The history comes last. Its messages never
 // change, so the image only copies the list of them.
 //
 // The alternatives cost more. A second table that replays the log in the background doubles the

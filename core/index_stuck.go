@@ -7,7 +7,7 @@ import (
 	"dlm/core/internal/invariant"
 )
 
-// A hold is stuck if it has lately made a try fail at an age above stuckAge (see ages.go). The index
+// A hold is stuck if it has lately made a try fail at an age above stuckAge (see view_ages.go). The index
 // of suspects lets a read find such holds without visiting the other locks. A lock enters it with
 // such a try, and stays until it is free. Snapshots do not contain it, and no decision depends on it.
 

@@ -10,7 +10,7 @@ import (
 )
 
 // JWTs expire, and access tokens may. Expiry stops new work and nothing else: a token keeps working
-// for the sessions that remember it (owner.go). So does a JWT that the leader cannot verify.
+// for the sessions that remember it (access_owner.go). So does a JWT that the leader cannot verify.
 //
 //	token               sessions that remember it   other sessions of its client   new work
 //	valid               yes                         yes                            yes
@@ -20,7 +20,7 @@ import (
 //	KeyForeign          yes                         no                             retry
 //
 // Apply judges expiry by the date of the batch. Keys are in the leader's memory, so the leader judges
-// them before the log (credential_screen.go).
+// them before the log (access_credential_screen.go).
 
 // KeyState says whether the leader has verified a JWT's signature.
 type KeyState uint8
