@@ -440,7 +440,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/dlm/internal/supervise", why: "it runs a command under locks that are already held, and knows no flags or subcommands",
-		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/jobend", "dlm/cmd/internal/human", slewed, steady}, theirs: []string{"golang.org/x/sys/unix"},
+		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/exit", "dlm/cmd/dlm/internal/stdio", "dlm/cmd/dlm/internal/jobend", "dlm/cmd/internal/human", slewed, steady}, theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/cmd/internal/goals", why: "the goal programs use what applications use, and the rig",

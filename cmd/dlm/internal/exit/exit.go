@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"dlm/client"
-	"dlm/cmd/dlm/internal/supervise"
 )
 
 // These are dlm's own exit codes. `dlm lock` also passes on its command's. Numbers are never reused.
@@ -57,13 +56,10 @@ func IsUnsafe(err error) bool { return errors.As(err, new(unsafeLine)) }
 // CodeOf returns the exit code for an error.
 func CodeOf(err error) int {
 	var exit *Error
-	var start *supervise.StartError
 	sig := (*SignalCause)(nil)
 	switch {
 	case errors.As(err, &exit):
 		return exit.Code
-	case errors.As(err, &start):
-		return start.Code
 	case errors.Is(err, client.ErrUnauthenticated), IsDenied(err):
 		return Refused
 	case errors.As(err, &sig):

@@ -15,7 +15,6 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cmdline"
 	"dlm/cmd/dlm/internal/complete"
-	"dlm/cmd/dlm/internal/datadir"
 	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/memberview"
 	"dlm/cmd/dlm/internal/output"
@@ -74,7 +73,7 @@ all others are ready.`,
 	cmd.Flags().UintVar(&voters, "voters", 0,
 		"with --wait: the expected `number` of voters; 0 derives it from the number of members")
 	cmd.AddCommand(newMembersRemove(g), newMembersKeep(g), newMembersReplace(g), newMembersTransfer(g),
-		newMembersBootstrap(g), datadir.NewRecover(), datadir.NewSetAside())
+		newMembersBootstrap(g))
 	return cmd
 }
 

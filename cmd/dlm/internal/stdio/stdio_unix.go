@@ -7,8 +7,6 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
-
-	"dlm/cmd/dlm/internal/supervise"
 )
 
 // openStderr returns standard error for the calling goroutine. It is a duplicate, because Go ends
@@ -22,7 +20,11 @@ func openStderr() io.Writer {
 	return os.NewFile(uintptr(fd), "stderr")
 }
 
-func IsTerminal(f *os.File) bool { return supervise.IsTerminal(f) }
+// IsTerminal reports whether f is a terminal.
+func IsTerminal(f *os.File) bool {
+	_, err := unix.IoctlGetTermios(int(f.Fd()), getTermios)
+	return err == nil
+}
 
 // TerminalWidth returns the number of columns, or 80 if it is unknown.
 func TerminalWidth(f *os.File) int {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"dlm/cmd/dlm/internal/stdio"
 )
 
 const exitInterrupted = ExitSignal + int(unix.SIGINT)
@@ -22,7 +24,7 @@ func (i Interrupt) Repeat() {
 	}
 	tty := openTerminal(0)
 	defer tty.close()
-	attached := slices.ContainsFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, IsTerminal)
+	attached := slices.ContainsFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, stdio.IsTerminal)
 	if !tty.exists() || tty.foreground() != tty.own || !attached {
 		return
 	}

@@ -10,8 +10,6 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-const getTermios = unix.TIOCGETA
-
 // SSTOP and SZOMB in sys/proc.h.
 const (
 	stopped = 4

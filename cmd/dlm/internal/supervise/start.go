@@ -14,18 +14,20 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"dlm/cmd/dlm/internal/exit"
 )
 
-// LookPath finds a command as a shell does. Its error is a [*StartError].
+// LookPath finds a command as a shell does. Its error is a [*exit.Error].
 func LookPath(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	switch {
 	case err == nil, errors.Is(err, exec.ErrDot):
 		return path, nil
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		return "", &StartError{ExitNotFound, err}
+		return "", &exit.Error{Code: ExitNotFound, Err: err}
 	}
-	return "", &StartError{ExitCannotRun, err}
+	return "", &exit.Error{Code: ExitCannotRun, Err: err}
 }
 
 // Exec replaces this process with the command, and returns only on failure. The command and its
@@ -40,7 +42,7 @@ func Exec(conn net.Conn, path string, argv, env []string) error {
 		return err
 	}
 	err = likeAShell(path, argv, func(path string, argv []string) error { return unix.Exec(path, argv, env) })
-	return &StartError{ExitCannotRun, fmt.Errorf("%s: %w", path, err)}
+	return &exit.Error{Code: ExitCannotRun, Err: fmt.Errorf("%s: %w", path, err)}
 }
 
 // SocketID returns the inode by which [Nested.Enter] finds the processes that inherit conn, or 0.
@@ -53,7 +55,7 @@ func SocketID(conn net.Conn) uint64 {
 }
 
 // start starts the command in a process group. The caller has to reap it.
-func start(c Command, group int) (pid int, failure *StartError) {
+func start(c Command, group int) (pid int, failure *exit.Error) {
 	err := likeAShell(c.Path, c.Args, func(path string, argv []string) error {
 		p, err := os.StartProcess(path, argv, &os.ProcAttr{
 			Env:   c.Env,
@@ -68,9 +70,9 @@ func start(c Command, group int) (pid int, failure *StartError) {
 	})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return 0, &StartError{ExitNotFound, err}
+		return 0, &exit.Error{Code: ExitNotFound, Err: err}
 	case err != nil:
-		return 0, &StartError{ExitCannotRun, err}
+		return 0, &exit.Error{Code: ExitCannotRun, Err: err}
 	}
 	return pid, nil
 }

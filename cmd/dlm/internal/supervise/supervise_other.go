@@ -8,14 +8,15 @@ import (
 	"net"
 	"os"
 
+	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/dlm/internal/jobend"
 )
 
 // LookPath always fails, so that 'dlm lock' ends before it acquires anything.
 func LookPath(string) (string, error) {
-	return "", &StartError{
-		ExitCannotRun,
-		errors.New("'dlm lock' requires Linux or macOS: on this system it could not terminate the command " +
+	return "", &exit.Error{
+		Code: ExitCannotRun,
+		Err: errors.New("'dlm lock' requires Linux or macOS: on this system it could not terminate the command " +
 			"before the lock is lost. Use 'dlm acquire' and check the fencing token, or a client library"),
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const getTermios = unix.TCGETS
+
 // blockTTOU blocks SIGTTOU on the calling goroutine's thread, because with `stty tostop` a write
 // would stop dlm while its job has the terminal.
 func blockTTOU() {
