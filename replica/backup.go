@@ -7,7 +7,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core"
 	"dlm/replica/backup"
-	"dlm/replica/internal/files"
+	"dlm/replica/internal/filequeue"
 	"dlm/replica/internal/repair"
 	"dlm/wal"
 )
@@ -95,7 +95,7 @@ func (n *Node) NextBackup(now time.Duration, id uint64) {
 	case n.stopped:
 		n.backups.refuse(dlmv1.Reason_REASON_UNAVAILABLE, "the server is stopping")
 	case n.files.Full():
-		n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, files.FullDetail)
+		n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, filequeue.FullDetail)
 	case len(b.files) == 0:
 		n.backups.running = nil
 		n.backups.parts = append(n.backups.parts, BackupPart{ID: id, Done: true})
@@ -173,7 +173,7 @@ func (b *runningBackup) next() *backupRead {
 	return r
 }
 
-var _ files.BackupJob = (*backupRead)(nil)
+var _ filequeue.BackupJob = (*backupRead)(nil)
 
 func (r *backupRead) Files() (ids []uint64) {
 	for _, p := range r.pieces {

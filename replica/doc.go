@@ -180,5 +180,5 @@
 // A leader also refuses an append for which no healthy quorum has room (package space). A follower
 // outside that quorum fills up, and stops taking entries once its log is full. It frees the space of
 // deleted files as soon as it learns of the deletion: from its log, or else from a snapshot, which
-// the leader offers to every member at DiskFull (package files).
+// the leader offers to every member at DiskFull (package filequeue).
 package replica

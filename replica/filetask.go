@@ -7,7 +7,7 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/replica/internal/files"
+	"dlm/replica/internal/filequeue"
 	"dlm/replica/internal/repair"
 	"dlm/replica/internal/space"
 	"dlm/wal"
@@ -15,12 +15,12 @@ import (
 
 // FileTask is a list of jobs for the file goroutine.
 type FileTask struct {
-	task files.Task
+	task filequeue.Task
 	owed uint64 // see wal.Store.Expect
 }
 
 // FileResult is the outcome of a FileTask.
-type FileResult struct{ result files.Result }
+type FileResult struct{ result filequeue.Result }
 
 // Run performs the task. It blocks for as long as the disk takes.
 func (t *FileTask) Run(s *wal.Store) FileResult {
@@ -30,7 +30,7 @@ func (t *FileTask) Run(s *wal.Store) FileResult {
 
 // nodeJob is a file job of a snapshot, a backup or a download.
 type nodeJob interface {
-	files.Job
+	filequeue.Job
 	// done passes the result of a successful run to the node.
 	done(n *Node)
 }
@@ -63,18 +63,18 @@ func (n *Node) FileDone(now time.Duration, res FileResult) {
 			n.fileJobDone(r)
 		}
 		if b := n.backups.running; b != nil && b.reading {
-			n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, files.FullDetail)
+			n.backups.refuse(dlmv1.Reason_REASON_DISK_FULL, filequeue.FullDetail)
 		}
 	}
 	n.space.Record(n.demand(), res.result.Space, res.result.FreedSpace)
 }
 
 // fileJobDone passes a job's result to the part of the node that waits for it.
-func (n *Node) fileJobDone(j files.Job) {
+func (n *Node) fileJobDone(j filequeue.Job) {
 	switch j := j.(type) {
-	case *files.Read:
+	case *filequeue.Read:
 		n.front.FileReadDone(&j.FileRead, j.Answer)
-	case *files.Removal:
+	case *filequeue.Removal:
 		n.space.Freed(n.now)
 	case space.Job:
 		j.Done(n.space)

@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"dlm/replica/internal/files"
+	"dlm/replica/internal/filequeue"
 	"dlm/replica/internal/space"
 	"dlm/wal"
 )
@@ -54,11 +54,11 @@ func (t *FileTask) Writes() bool { return t.task.Writes() }
 // LetsGo reports whether the task deletes the data file, if it exists: after it has completed a
 // snapshot, or ahead of one.
 func (t *FileTask) LetsGo(id uint64) bool {
-	return t.task.Contains(func(j files.Job) bool {
+	return t.task.Contains(func(j filequeue.Job) bool {
 		switch j := j.(type) {
 		case *snapshotPart:
 			return j.last && id < j.nextFileID && !j.live[id]
-		case *files.Removal:
+		case *filequeue.Removal:
 			return j.Removes(id)
 		}
 		return false
@@ -67,8 +67,8 @@ func (t *FileTask) LetsGo(id uint64) bool {
 
 // RemovedEarly reports whether the task has removed deleted files ahead of a snapshot.
 func (r FileResult) RemovedEarly() bool {
-	return slices.ContainsFunc(r.result.Done, func(j files.Job) bool {
-		removal, is := j.(*files.Removal)
+	return slices.ContainsFunc(r.result.Done, func(j filequeue.Job) bool {
+		removal, is := j.(*filequeue.Removal)
 		return is && removal.Succeeded()
 	})
 }

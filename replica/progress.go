@@ -8,7 +8,7 @@ import (
 )
 
 // This file connects Raft to placement.Monitor, which decides when a leader should give up
-// leadership. Package probe describes the probes that it asks for.
+// leadership. Package commitprobe describes the probes that it asks for.
 
 // watchProgress runs on the leader at every tick, and carries out the monitor's decisions.
 func (n *Node) watchProgress() {

@@ -13,11 +13,11 @@ import (
 	"dlm/core"
 	"dlm/internal/memberid"
 	"dlm/replica/internal/checkpoint"
-	"dlm/replica/internal/digest"
+	"dlm/replica/internal/commitprobe"
+	"dlm/replica/internal/divergence"
 	"dlm/replica/internal/failure"
-	"dlm/replica/internal/files"
+	"dlm/replica/internal/filequeue"
 	"dlm/replica/internal/frontend"
-	"dlm/replica/internal/probe"
 	"dlm/replica/internal/rollback"
 	"dlm/replica/internal/space"
 	"dlm/wal"
@@ -83,7 +83,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		recovered:    slices.Clone(contents.entries),
 		used:         contents.used,
 		detector:     failure.New(cfg.MemberID, cfg.Tick, now),
-		digests:      digest.New(cfg.MemberID, cfg.checkpointsPerInterval()),
+		digests:      divergence.New(cfg.MemberID, cfg.checkpointsPerInterval()),
 	}
 	n.front = frontend.New(frontend.Config{
 		EntryBytes:      cfg.EntryBytes,
@@ -95,7 +95,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		MaxWait:         cfg.MaxWait,
 		KeepAliveDelay:  cfg.KeepAliveDelay,
 	}, c, frontendHost{n})
-	n.files = files.New(c, rec.RemovedAt, cfg.ObserveRepair)
+	n.files = filequeue.New(c, rec.RemovedAt, cfg.ObserveRepair)
 	n.space = space.New(space.Config{
 		ReserveBytes:    cfg.ReserveBytes,
 		LogReserveBytes: cfg.LogReserveBytes,
@@ -113,7 +113,7 @@ func Start(cfg Config, rec *wal.Recovered, now time.Duration) (*Node, error) {
 		Self: cfg.MemberID, Core: c, Log: storage, Recovered: n.recoveredTo,
 		WallMillis: cfg.WallMillis, Warn: cfg.ObserveRollback,
 	}, rollbackHost{n})
-	n.probes = probe.Relay{
+	n.probes = commitprobe.Relay{
 		Self: cfg.MemberID, Log: storage, AppendBytes: maxAppendMessage,
 		Monitor: &n.members.monitor, Send: n.sendProbe,
 	}

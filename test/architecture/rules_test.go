@@ -116,7 +116,7 @@ var rules = []rule{
 		pure: true,
 	},
 	{
-		pkg: "dlm/replica/internal/digest", why: "hashes are compared as values; snapshots and messages belong to the node",
+		pkg: "dlm/replica/internal/divergence", why: "hashes are compared as values; snapshots and messages belong to the node",
 		ours: []string{api, "dlm/core"}, theirs: []string{raft + "/raftpb"}, pure: true,
 	},
 	{
@@ -132,7 +132,7 @@ var rules = []rule{
 		pure: true,
 	},
 	{
-		pkg: "dlm/replica/internal/probe", why: "it forwards probes by the member's own log; placement decides what they mean",
+		pkg: "dlm/replica/internal/commitprobe", why: "it forwards probes by the member's own log; placement decides what they mean",
 		ours: []string{api, "dlm/replica/internal/placement"}, theirs: []string{raft}, pure: true,
 	},
 	{
@@ -140,7 +140,7 @@ var rules = []rule{
 		ours: []string{"dlm/core", "dlm/wal"}, pure: true,
 	},
 	{
-		pkg: "dlm/replica/internal/files", why: "it orders the file goroutine's jobs; the node delivers their results",
+		pkg: "dlm/replica/internal/filequeue", why: "it orders the file goroutine's jobs; the node delivers their results",
 		ours: []string{
 			api, "dlm/core", "dlm/wal", "dlm/replica/internal/capacity", "dlm/replica/internal/frontend", "dlm/replica/internal/repair",
 		},
@@ -148,7 +148,7 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/replica/internal/space", why: "the disk's level is a function of measurements, and of the demand that the node passes in",
-		ours:   []string{memberid, api, "dlm/core", "dlm/wal", "dlm/replica/internal/capacity", "dlm/replica/internal/files"},
+		ours:   []string{memberid, api, "dlm/core", "dlm/wal", "dlm/replica/internal/capacity", "dlm/replica/internal/filequeue"},
 		theirs: []string{raft + "/raftpb"}, pure: true,
 	},
 	{
@@ -420,27 +420,27 @@ var rules = []rule{
 	},
 	{
 		pkg: "dlm/cmd/dlm/internal/config", why: "it reads and merges settings, and knows no subcommands or connections",
-		ours: []string{"dlm/cmd/dlm/internal/yamlfile", jobtoken}, theirs: []string{"go.yaml.in/yaml/v3"},
+		ours: []string{"dlm/cmd/dlm/internal/config/yamlfile", jobtoken}, theirs: []string{"go.yaml.in/yaml/v3"},
 	},
 	{
-		pkg: "dlm/cmd/dlm/internal/poolfile", why: "it reads and writes inventories, and knows no subcommands",
-		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/yamlfile", named}, theirs: []string{"go.yaml.in/yaml/v3"},
+		pkg: "dlm/cmd/dlm/internal/config/poolfile", why: "it reads and writes inventories, and knows no subcommands",
+		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/config/yamlfile", named}, theirs: []string{"go.yaml.in/yaml/v3"},
 	},
 	{
-		pkg: "dlm/cmd/dlm/internal/yamlfile", why: "it reads YAML, and knows no file's keys",
+		pkg: "dlm/cmd/dlm/internal/config/yamlfile", why: "it reads YAML, and knows no file's keys",
 		theirs: []string{"go.yaml.in/yaml/v3"},
 	},
 	{
-		pkg: "dlm/cmd/dlm/internal/jobend", why: "the end of a job is a function of events and process tables; supervise reads and signals the processes",
+		pkg: "dlm/cmd/dlm/internal/process/jobend", why: "the end of a job is a function of events and process tables; supervise reads and signals the processes",
 		pure: true,
 	},
 	{
-		pkg: "dlm/cmd/dlm/internal/slotmark", why: "how a job leaves its slots is a function of events; enclosing and job report them",
+		pkg: "dlm/cmd/dlm/internal/hold/slotmark", why: "how a job leaves its slots is a function of events; enclosing and job report them",
 		pure: true,
 	},
 	{
-		pkg: "dlm/cmd/dlm/internal/supervise", why: "it runs a command under locks that are already held, and knows no flags or subcommands",
-		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/exit", "dlm/cmd/dlm/internal/stdio", "dlm/cmd/dlm/internal/jobend", "dlm/cmd/internal/human", slewed, steady}, theirs: []string{"golang.org/x/sys/unix"},
+		pkg: "dlm/cmd/dlm/internal/process/supervise", why: "it runs a command under locks that are already held, and knows no flags or subcommands",
+		ours: []string{"dlm/client", "dlm/cmd/dlm/internal/cli/exit", "dlm/cmd/dlm/internal/cli/stdio", "dlm/cmd/dlm/internal/process/jobend", "dlm/cmd/internal/human", slewed, steady}, theirs: []string{"golang.org/x/sys/unix"},
 	},
 	{
 		pkg: "dlm/cmd/internal/goals", why: "the goal programs use what applications use, and the rig",

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"dlm/cmd/dlm/internal/datadir"
-	"dlm/cmd/dlm/internal/explain"
+	"dlm/cmd/dlm/internal/command/recovery"
+	"dlm/cmd/dlm/internal/view/explain"
 	"dlm/grpcserver"
 	"dlm/test/kit/issuer"
 )
@@ -62,7 +62,7 @@ func TestBackupAndRestore(t *testing.T) {
 		dlm restore - --data piped --now < stream.backup
 		test ! -e piped/SITE`)
 
-	var v datadir.RestoredView
+	var v recovery.RestoredView
 	b, err := os.ReadFile(filepath.Join(dir, "restored.json"))
 	if err != nil || json.Unmarshal(b, &v) != nil || v.NewClusterID == v.From.ClusterID || v.FirstToken <= v.From.LastToken {
 		t.Fatalf("%v: %s", err, b)
@@ -186,7 +186,7 @@ func TestBackupDuringTransfer(t *testing.T) {
 		t.Fatal(err)
 	}
 	attempts := 0
-	v, err := datadir.BackupToFile(whole, true, func(w io.Writer) error {
+	v, err := recovery.BackupToFile(whole, true, func(w io.Writer) error {
 		if attempts++; attempts < 3 {
 			_, err := w.Write(content[:1000])
 			return errors.Join(err, &explain.InterruptedBackup{LeaderChanged: true})

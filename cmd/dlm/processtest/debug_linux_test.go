@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"dlm/cmd/dlm/internal/datadir"
+	"dlm/cmd/dlm/internal/command/recovery"
 )
 
 // fillDirectory creates the data directory of a stopped server, with snapshots, a lock and files.
@@ -49,7 +49,7 @@ func digest(t *testing.T, dir string) string {
 	return fmt.Sprintf("%x", h.Sum(nil))
 }
 
-func readWAL(t *testing.T, dir string, code int) datadir.WALView {
+func readWAL(t *testing.T, dir string, code int) recovery.WALView {
 	t.Helper()
 	before := digest(t, dir)
 	p := start(t, "127.0.0.1:1", "debug", "wal", dir, "-o", "json")
@@ -57,7 +57,7 @@ func readWAL(t *testing.T, dir string, code int) datadir.WALView {
 	if digest(t, dir) != before {
 		t.Error("the directory was changed")
 	}
-	var v datadir.WALView
+	var v recovery.WALView
 	if err := json.Unmarshal([]byte(p.text()), &v); err != nil {
 		t.Fatalf("%v in %s", err, p.text())
 	}

@@ -13,18 +13,18 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"dlm/cmd/dlm/internal/access"
-	"dlm/cmd/dlm/internal/admin"
-	"dlm/cmd/dlm/internal/cmdline"
-	"dlm/cmd/dlm/internal/datadir"
-	"dlm/cmd/dlm/internal/exit"
-	"dlm/cmd/dlm/internal/files"
-	"dlm/cmd/dlm/internal/inspect"
-	"dlm/cmd/dlm/internal/lockview"
-	"dlm/cmd/dlm/internal/memberview"
-	"dlm/cmd/dlm/internal/pools"
+	"dlm/cmd/dlm/internal/cli/cmdline"
+	"dlm/cmd/dlm/internal/cli/exit"
+	"dlm/cmd/dlm/internal/command/access"
+	"dlm/cmd/dlm/internal/command/admin"
+	"dlm/cmd/dlm/internal/command/files"
+	"dlm/cmd/dlm/internal/command/pools"
+	"dlm/cmd/dlm/internal/command/recovery"
+	"dlm/cmd/dlm/internal/command/script"
+	"dlm/cmd/dlm/internal/command/show"
 	"dlm/cmd/dlm/internal/program"
-	"dlm/cmd/dlm/internal/script"
+	"dlm/cmd/dlm/internal/view/lockview"
+	"dlm/cmd/dlm/internal/view/memberview"
 	"dlm/cmd/internal/help"
 	"dlm/test/kit/testsize"
 )
@@ -49,9 +49,9 @@ var update = flag.Bool("update", false, "regenerate docs/cli-reference.md")
 // printed is what each subcommand prints with -o json.
 var printed = map[string]any{
 	"acquire": script.HoldView{}, "renew": script.HoldView{}, "change": script.HoldView{}, "release": script.ReleaseView{}, "check": script.CheckView{}, "append": files.AppendView{}, "files": []files.FileView{},
-	"locks": []lockview.Lock{}, "sessions": []inspect.SessionView{}, "status": inspect.StatusView{}, "revoke": admin.RevokeView{}, "limits": []admin.LimitView{},
-	"debug wal": datadir.WALView{}, "backup": datadir.BackupView{}, "restore": datadir.RestoredView{}, "members": []memberview.Member{}, "rights test": access.RightView{},
-	"members recover": datadir.RecoveredView{}, "history": []inspect.EndedView{},
+	"locks": []lockview.Lock{}, "sessions": []show.SessionView{}, "status": show.StatusView{}, "revoke": admin.RevokeView{}, "limits": []admin.LimitView{},
+	"debug wal": recovery.WALView{}, "backup": recovery.BackupView{}, "restore": recovery.RestoredView{}, "members": []memberview.Member{}, "rights test": access.RightView{},
+	"members recover": recovery.RecoveredView{}, "history": []show.EndedView{},
 	"pools": []pools.View{}, "pools set": pools.ChangeView{}, "pools disable": pools.ChangeView{}, "pools enable": pools.ChangeView{}, "pools rm": pools.ChangeView{},
 	"pools apply": pools.ApplyView{},
 }

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"dlm/cmd/dlm/internal/files"
+	"dlm/cmd/dlm/internal/command/files"
 )
 
 func TestCatStopsAtAReplacedFile(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"dlm/cmd/dlm/internal/giveup"
+	"dlm/cmd/dlm/internal/cli/giveup"
 )
 
 // These variables tell the test binary, when it runs as dlm, which of dlm's fixed timeouts a test

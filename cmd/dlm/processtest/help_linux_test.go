@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dlm/cmd/dlm/internal/cmdline"
-	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/cli/cmdline"
+	"dlm/cmd/dlm/internal/cli/exit"
 	"dlm/cmd/dlm/internal/program"
 	"dlm/cmd/internal/help/helptest"
 	"dlm/test/kit/ports"

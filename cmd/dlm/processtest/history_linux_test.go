@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"dlm/cmd/dlm/internal/inspect"
+	"dlm/cmd/dlm/internal/command/show"
 )
 
 func TestHistory(t *testing.T) {
@@ -21,7 +21,7 @@ func TestHistory(t *testing.T) {
 		}
 		return out
 	}
-	if out := run("dlm history"); !strings.Contains(out, inspect.HistoryRecords) {
+	if out := run("dlm history"); !strings.Contains(out, show.HistoryRecords) {
 		t.Errorf("an empty history does not say what is recorded:\n%s", out)
 	}
 	run(`set -e
@@ -30,7 +30,7 @@ func TestHistory(t *testing.T) {
 		dlm revoke job/b --all --now --why "$(printf 'red \033[31m\tend')"
 		dlm lock other -- true`)
 
-	var holds []inspect.EndedView
+	var holds []show.EndedView
 	if err := json.Unmarshal([]byte(run("dlm history job/ -o json")), &holds); err != nil || len(holds) != 2 {
 		t.Fatalf("%+v, %v", holds, err)
 	}

@@ -18,8 +18,8 @@ import (
 
 	"dlm/client"
 	"dlm/cmd/dlm/internal/config"
+	"dlm/cmd/dlm/internal/process/supervise"
 	"dlm/cmd/dlm/internal/program"
-	"dlm/cmd/dlm/internal/supervise"
 	"dlm/grpcserver"
 	"dlm/test/kit/children"
 	"dlm/test/kit/ports"

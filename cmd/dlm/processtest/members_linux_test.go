@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/cmd/dlm/internal/memberview"
-	"dlm/cmd/dlm/internal/output"
+	"dlm/cmd/dlm/internal/view/memberview"
+	"dlm/cmd/dlm/internal/view/output"
 	"dlm/grpcserver"
 	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"

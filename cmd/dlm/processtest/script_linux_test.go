@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"dlm/cmd/dlm/internal/acquiring"
+	"dlm/cmd/dlm/internal/hold/acquiring"
 	"dlm/test/kit/testsize"
 )
 

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"dlm/client"
-	"dlm/cmd/dlm/internal/stdio"
+	"dlm/cmd/dlm/internal/cli/stdio"
 )
 
 // brokenStreams are the ways in which writing can fail.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"dlm/cmd/dlm/internal/lockview"
-	"dlm/cmd/dlm/internal/output"
+	"dlm/cmd/dlm/internal/view/lockview"
+	"dlm/cmd/dlm/internal/view/output"
 )
 
 // Each row is one command line, on the same server one after the other.

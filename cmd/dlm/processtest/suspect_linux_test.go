@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"dlm/cmd/dlm/internal/cli"
+	"dlm/cmd/dlm/internal/cli/suspect"
 	"dlm/cmd/dlm/internal/program"
-	"dlm/cmd/dlm/internal/suspect"
 )
 
 // Each slip gets its corrected line, and the legitimate use that resembles it gets no warning.

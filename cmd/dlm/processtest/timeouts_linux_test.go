@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"dlm/client"
-	"dlm/cmd/dlm/internal/acquiring"
-	"dlm/cmd/dlm/internal/memberview"
+	"dlm/cmd/dlm/internal/hold/acquiring"
+	"dlm/cmd/dlm/internal/view/memberview"
 	"dlm/grpcserver"
 	"dlm/test/kit/testsize"
 	"dlm/wal/osfs"

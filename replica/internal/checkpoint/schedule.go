@@ -1,5 +1,5 @@
 // Package checkpoint decides when a cluster's leader logs a checkpoint (Batch.mark). At that entry
-// all members take a snapshot and compare its hash (package digest). The snapshot's last part is
+// all members take a snapshot and compare its hash (package divergence). The snapshot's last part is
 // written only after that, so a member that has diverged keeps its previous snapshot, and recovers
 // from it on restart.
 package checkpoint

@@ -1,13 +1,13 @@
 package space
 
 import (
-	"dlm/replica/internal/files"
+	"dlm/replica/internal/filequeue"
 	"dlm/wal"
 )
 
 // Job is a job that a Tracker has added to the file queue.
 type Job interface {
-	files.Job
+	filequeue.Job
 	// Done passes the result of a successful run to that tracker.
 	Done(s *Tracker)
 }
@@ -20,14 +20,14 @@ type SegmentJob struct {
 // Run implements Job.
 func (j *SegmentJob) Run(s *wal.Store) error {
 	_, err := s.PrepareSegment()
-	return files.AbsorbFull(err, &j.Full)
+	return filequeue.AbsorbFull(err, &j.Full)
 }
 
 // Done implements Job.
 func (j *SegmentJob) Done(s *Tracker) { s.preparing, s.noSegment = false, j.Full }
 
 // IsSegmentJob reports whether a job is a SegmentJob.
-func IsSegmentJob(j files.Job) bool {
+func IsSegmentJob(j filequeue.Job) bool {
 	_, is := j.(*SegmentJob)
 	return is
 }

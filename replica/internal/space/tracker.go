@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"dlm/replica/internal/capacity"
-	"dlm/replica/internal/files"
+	"dlm/replica/internal/filequeue"
 	"dlm/wal"
 )
 
@@ -47,7 +47,7 @@ type Demand struct {
 // Tracker is the state of one disk. It is not safe for concurrent use.
 type Tracker struct {
 	cfg   Config
-	files *files.Queue // runs its jobs
+	files *filequeue.Queue // runs its jobs
 
 	level   Level
 	retryAt time.Duration // when to measure and retry; ignored at OK
@@ -75,7 +75,7 @@ type Tracker struct {
 }
 
 // New returns a tracker that has no measurement yet.
-func New(cfg Config, queue *files.Queue) *Tracker { return &Tracker{cfg: cfg, files: queue} }
+func New(cfg Config, queue *filequeue.Queue) *Tracker { return &Tracker{cfg: cfg, files: queue} }
 
 // Status is a tracker's view of the disk.
 type Status struct {

@@ -3,7 +3,7 @@ package space
 import (
 	"testing"
 
-	"dlm/replica/internal/files"
+	"dlm/replica/internal/filequeue"
 )
 
 // The leader admits appends by a member's last report, in which the next segment's space is room.
@@ -19,7 +19,7 @@ func TestSegmentWaitsWhileItsSpaceIsPromised(t *testing.T) {
 		{false, reserve + segment, false},
 		{false, reserve + segment - 1, true},
 	} {
-		s := New(Config{ReserveBytes: reserve}, &files.Queue{})
+		s := New(Config{ReserveBytes: reserve}, &filequeue.Queue{})
 		s.measured, s.canCut, s.free, s.unprepared = true, true, c.free, segment
 		if got := s.segmentAwaitsSnapshot(Demand{HasPeers: c.hasPeers}); got != c.waits {
 			t.Errorf("%+v: the segment waits for a snapshot: %t", c, got)

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"dlm/client"
+	"dlm/cmd/dlm/internal/cli/exit"
 	"dlm/cmd/dlm/internal/config"
-	"dlm/cmd/dlm/internal/exit"
 	"dlm/internal/certs"
 	"dlm/internal/textfile"
 )

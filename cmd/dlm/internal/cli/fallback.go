@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"dlm/client"
-	"dlm/cmd/dlm/internal/exit"
-	"dlm/cmd/dlm/internal/lasttoken"
+	"dlm/cmd/dlm/internal/cli/exit"
+	"dlm/cmd/dlm/internal/cli/lasttoken"
 	"dlm/internal/jwttext"
 	"dlm/internal/refusal"
 )

@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"dlm/client"
-	"dlm/cmd/dlm/internal/cmdline"
+	"dlm/cmd/dlm/internal/cli/cmdline"
+	"dlm/cmd/dlm/internal/cli/exit"
+	"dlm/cmd/dlm/internal/cli/giveup"
+	"dlm/cmd/dlm/internal/cli/stdio"
 	"dlm/cmd/dlm/internal/config"
-	"dlm/cmd/dlm/internal/exit"
-	"dlm/cmd/dlm/internal/giveup"
-	"dlm/cmd/dlm/internal/stdio"
 	"dlm/cmd/internal/human"
 	"dlm/internal/steady"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"dlm/cmd/dlm/internal/stdio"
+	"dlm/cmd/dlm/internal/cli/stdio"
 	"dlm/cmd/internal/human"
 	"dlm/internal/shell"
 )

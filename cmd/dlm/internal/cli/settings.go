@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"dlm/cmd/dlm/internal/cli/exit"
 	"dlm/cmd/dlm/internal/config"
-	"dlm/cmd/dlm/internal/exit"
 )
 
 // sources are what the settings are merged from.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"dlm/cmd/dlm/internal/cli/exit"
 	"dlm/cmd/dlm/internal/config"
-	"dlm/cmd/dlm/internal/exit"
 	"dlm/cmd/internal/human"
 	"dlm/internal/jobtoken"
 )

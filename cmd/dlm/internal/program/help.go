@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dlm/cmd/dlm/internal/cmdline"
-	"dlm/cmd/dlm/internal/exit"
+	"dlm/cmd/dlm/internal/cli/cmdline"
+	"dlm/cmd/dlm/internal/cli/exit"
 	"dlm/cmd/internal/help"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"dlm/cmd/dlm/internal/cmdline"
+	"dlm/cmd/dlm/internal/cli/cmdline"
 )
 
 // commandSynonyms lists, for each subcommand, the names that users guess or know from other tools.

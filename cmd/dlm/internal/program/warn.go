@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"dlm/cmd/dlm/internal/stdio"
-	"dlm/cmd/dlm/internal/suspect"
+	"dlm/cmd/dlm/internal/cli/stdio"
+	"dlm/cmd/dlm/internal/cli/suspect"
 )
 
 // warnOfSlips tells a person at a terminal what is suspicious about a line that is about to run.

@@ -1,0 +1,68 @@
+package suspect
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"dlm/cmd/dlm/internal/cli/cmdline"
+)
+
+// line is a command line, with the role of each word before the first "--".
+type line struct {
+	cmd       *cobra.Command
+	words     []string
+	end       int                 // index of the first "--", or the number of words
+	arguments []int               // indexes of the subcommand's arguments
+	valueOf   map[int]*pflag.Flag // by the index of a value that is a word of its own
+}
+
+func readLine(cmd *cobra.Command, words []string) line {
+	l := line{cmd: cmd, words: words, valueOf: map[int]*pflag.Flag{}}
+	subcommands := strings.Count(cmd.CommandPath(), " ")
+	for ; l.end < len(words) && words[l.end] != "--"; l.end++ {
+		flag := cmdline.LastFlag(cmd.Flags(), words[l.end])
+		switch {
+		case flag != nil && flag.NoOptDefVal == "" && l.end+1 < len(words):
+			l.end++
+			l.valueOf[l.end] = flag
+		case strings.HasPrefix(words[l.end], "-") && words[l.end] != "-":
+		case subcommands > 0:
+			subcommands--
+		default:
+			l.arguments = append(l.arguments, l.end)
+		}
+	}
+	return l
+}
+
+// isText reports whether a word is, or includes, the value of a flag that takes any text.
+func (l line) isText(i int) bool {
+	name, _, attached := strings.Cut(strings.TrimPrefix(l.words[i], "--"), "=")
+	if flag := l.valueOf[i]; flag != nil {
+		name = flag.Name
+	} else if !attached {
+		return false
+	}
+	return name == "why" || name == "value" || name == "data" && l.cmd.Name() == "append"
+}
+
+// FurtherWords returns the two meanings of a `dlm lock` with several arguments before "--".
+func FurtherWords(cmd *cobra.Command, words []string) (asCommand, asLocks []string) {
+	l := readLine(cmd, words)
+	if len(l.arguments) < 2 {
+		return nil, nil
+	}
+	asLocks = slices.Clone(words)
+	for _, i := range slices.Backward(l.arguments[1:]) {
+		asLocks = slices.Insert(asLocks, i, "--and")
+	}
+	return l.with(l.arguments[1], "--"), asLocks
+}
+
+// with returns the words, with more before the one at an index.
+func (l line) with(i int, more ...string) []string {
+	return slices.Insert(slices.Clone(l.words), i, more...)
+}

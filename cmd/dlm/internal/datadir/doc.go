@@ -1,3 +1,0 @@
-// Package datadir implements the commands for data directories and their backups: backup, restore,
-// debug, members recover and members set-aside. Only backup connects to a server.
-package datadir

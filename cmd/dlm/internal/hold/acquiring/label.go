@@ -1,0 +1,72 @@
+package acquiring
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"dlm/client"
+	"dlm/cmd/dlm/internal/cli/cmdline"
+	"dlm/cmd/dlm/internal/cli/stdio"
+	"dlm/cmd/dlm/internal/hold/enclosing"
+	"dlm/internal/label"
+)
+
+// envLabel is the variable for --label.
+const envLabel = "DLM_LABEL"
+
+// Owner is the process that a command's lock belongs to: dlm itself, or the script that runs it.
+type Owner struct {
+	Program string
+	Pid     int
+	name    string // of the run; it replaces Program
+}
+
+// Value is the default value of the owner's holds. Scripts rely on its form, HOST/PID.
+func (o Owner) Value() string { return label.HostAndPID(o.Pid) }
+
+// Label names the owner, and the sessions that wait for it because it runs under their locks.
+func (o Owner) Label() client.SessionOption { return client.WithDefaultLabel(o.labelText()) }
+
+// PlaceholderLabel is the label of a session that only keeps the owner's position in a queue.
+func (o Owner) PlaceholderLabel() client.SessionOption {
+	o.name = cmp.Or(o.name, o.Program) + label.Placeholder
+	return o.Label()
+}
+
+func (o Owner) labelText() string {
+	var under []uint64
+	for _, a := range enclosing.Holds() {
+		under = append(under, a.Session)
+	}
+	if script, _ := cmdline.NumberFromEnv("DLM_SESSION"); script != 0 {
+		under = append(under, script)
+	}
+	slices.Sort(under)
+	under = slices.Compact(under)
+	if o.name != "" {
+		return label.Named(o.name, o.Pid, under)
+	}
+	return label.Command(o.Program, o.Pid, under)
+}
+
+// open opens a session with the owner's label. If that is too long for the cluster, it cuts the run's name,
+// because the search for deadlocks needs the rest.
+func (o *Owner) open(ctx context.Context, c *client.Client, opts ...client.SessionOption) (*client.Session, error) {
+	if o.name == "" {
+		return c.OpenSession(ctx, append(opts, o.Label())...)
+	}
+	text := o.labelText()
+	s, err := c.OpenSession(ctx, append(opts, client.WithLabel(text))...)
+	limit := enclosing.ExceededLimit(err)
+	if limit == 0 || limit >= uint64(len(text)) {
+		return s, err
+	}
+	excess := len(text) - int(limit)
+	o.name = strings.ToValidUTF8(o.name[:max(len(o.name)-excess, 0)], "")
+	fmt.Fprintf(stdio.Stderr, "dlm: warning: the label was cut to %d bytes, because the limit text-bytes is %d\n",
+		len(o.name), limit)
+	return c.OpenSession(ctx, append(opts, o.Label())...)
+}

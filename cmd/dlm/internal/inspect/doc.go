@@ -1,3 +1,0 @@
-// Package inspect implements the commands that show the state of a cluster: locks, history, sessions
-// and status.
-package inspect

@@ -1,2 +1,0 @@
-// Package probe contacts each address in --server separately, for when the cluster does not serve.
-package probe

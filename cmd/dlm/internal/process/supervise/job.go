@@ -1,0 +1,361 @@
+//go:build linux || darwin
+
+package supervise
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dlm/client"
+	"dlm/cmd/dlm/internal/process/jobend"
+	"dlm/cmd/internal/human"
+	"dlm/internal/slew"
+	"dlm/internal/steady"
+)
+
+// job is a command that runs under a lock. It turns what happens into events for its machine.
+type job struct {
+	Command
+	*stopper
+	duplicates
+	stops
+
+	span     time.Duration // a full lease
+	l        *client.Lock  // the lost lock, or the last one while all are held
+	watchdog *watchdog
+	losses   <-chan *client.Lock // nil after the first
+	tty      *terminal
+	child    int // 0 once it has exited
+	changes  chan syscall.WaitStatus
+	nextLook time.Duration // see look
+
+	code      int
+	interrupt Interrupt
+	outlived  string // see Result
+	// lost is why the command is being terminated, or nil.
+	lost       error
+	toldOfKill bool
+	unkillable bool // some process belongs to another user
+	warned     bool
+}
+
+// Run runs the command, and returns when the job has ended.
+func Run(c Command) (Result, error) {
+	defer c.Nested.close()
+	end, held := leaseEnd(c.Locks)
+	if !held {
+		return Result{Code: NotRun, Lost: Loss(c.Locks)}, nil
+	}
+	l := c.Locks[len(c.Locks)-1]
+	j := &job{Command: c, duplicates: newDuplicates(), span: l.Session().TTL(), l: l}
+	if c.HoldLimit > 0 {
+		j.span = min(j.span, c.HoldLimit)
+	}
+	cfg := jobend.Config{
+		Span: j.span, KillAfter: c.KillAfter, Linger: c.Linger, LeavesHelpers: c.LeavesHelpers,
+		LeaveRunning: c.LeaveRunning, SpareDaemons: c.SpareDaemons,
+	}
+	cfg.NamesSu = slices.ContainsFunc(c.Args, func(word string) bool { return isSu(filepath.Base(word)) })
+	journal, err := newJournalFile()
+	if err != nil {
+		return Result{Code: NotRun}, err
+	}
+	defer journal.Close()
+	j.watchdog, err = startWatchdog(jobend.New(cfg, end).WatchdogDeadlines(), watchdogEnv(c), journal)
+	if err != nil {
+		return Result{Code: NotRun}, err
+	}
+	defer j.watchdog.reap()
+	j.stopper = newStopper(cfg, end, os.Getpid(), j.watchdog.group(), journal)
+	j.losses = firstLost(j.Locks)
+	j.followLease = j.checkLocks
+	j.tty = openTerminal(j.watchdog.group())
+	defer j.tty.close()
+	err = j.run()
+	acted := j.watchdog.stop(j.onGroupSignal) // its report of a Ctrl-C may come after the command's exit
+	j.tty.reclaim()
+	j.handleLateLoss(acted)
+	j.reportLateSignals()
+	return j.result(), err
+}
+
+func (j *job) run() error {
+	j.tty.giveIfInteractive()
+	j.tree.track()
+	pid, failure := start(j.Command, j.group)
+	if failure != nil {
+		j.code = failure.Code
+		return failure
+	}
+	j.child, j.changes = pid, make(chan syscall.WaitStatus)
+	j.started(pid)
+	j.nextLook = steady.Now() + quickLook
+	j.tree.reapOrphans(pid, j.group)
+	go waitChild(pid, j.changes)
+	j.wait()
+	return nil
+}
+
+func (j *job) result() Result {
+	r := Result{Code: j.code, Lost: j.lost, Outlived: j.outlived, OutOfTime: j.machine.Cut() == jobend.OutOfTime}
+	if j.unkillable {
+		r.Lost = fmt.Errorf("%w: %w", ErrOtherUser, j.lost)
+	}
+	if j.code == exitInterrupted && j.lost == nil {
+		r.Interrupt = j.interrupt
+	}
+	return r
+}
+
+// handleLateLoss ends the descendants if dlm learns of a loss only after the job has ended, as it may
+// when it was suspended.
+func (j *job) handleLateLoss(watchdogActed bool) {
+	why := Loss(j.Locks)
+	if j.lost != nil || why == nil && !watchdogActed {
+		return
+	}
+	cause := causeOf(why)
+	if watchdogActed {
+		why = ErrWatchdog
+	}
+	j.lost = why
+	j.machine.Lose(steady.Now(), cause)
+	j.wait()
+}
+
+// wait returns when the job has ended.
+func (j *job) wait() {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	groupSignals, acted := j.watchdog.groupSignals, j.watchdog.acted
+	for {
+		select {
+		case ws := <-j.changes:
+			j.onChange(ws)
+		case sig := <-j.Signals:
+			j.onSignal(sig.(syscall.Signal))
+		case sig, ok := <-groupSignals:
+			if !ok {
+				groupSignals = nil
+				continue
+			}
+			j.onGroupSignal(sig)
+		case sig := <-j.overdue:
+			j.forwardOverdue(sig)
+		case id := <-j.Nested.entered:
+			j.enter(id)
+		case answer := <-j.Nested.suQueries:
+			j.observe()
+			answer <- j.machine.TerminatedSuSessions()
+		case j.l = <-j.losses:
+			j.onLockLost()
+		case <-acted:
+			acted = nil
+			j.checkLease()
+			j.lose(ErrWatchdog, jobend.LeaseNear)
+		case <-timer.C:
+		}
+		nextLook := j.look()
+		j.checkLease()
+		d := j.step()
+		j.report(d)
+		if j.outlived == "" {
+			j.outlived = j.summarize(j.machine.Survivors())
+		}
+		if d.Release && j.child == 0 {
+			return
+		}
+		// The lease is renewed every third of the TTL. Pass each renewal to the watchdog promptly.
+		nap := slew.Nap(min(d.Wake, nextLook) - steady.Now())
+		timer.Reset(max(min(nap, j.span/20, time.Second), time.Millisecond))
+	}
+}
+
+// The pauses between two looks at the processes of a running job.
+const (
+	quickLook = 200 * time.Millisecond // at a terminal, where a prompt may be waiting
+	slowLook  = time.Second
+	// lookCostFactor lengthens the pause for a job of many processes, up to slowestLook.
+	lookCostFactor = 100
+	slowestLook    = 5 * time.Second
+)
+
+// look reads the processes of a job that is still at work if that is due, and returns when it is due next. No event
+// tells dlm of the sessions and groups that wrappers make.
+func (j *job) look() (next time.Duration) {
+	began := steady.Now()
+	if j.machine.Cancelled() || j.lost != nil {
+		return began + slowLook
+	}
+	if began < j.nextLook {
+		return j.nextLook
+	}
+	used := cpuTime()
+	processes := j.observe()
+	pause := min(lookCostFactor*(cpuTime()-used), slowestLook)
+	switch {
+	case !j.tty.exists():
+		pause = max(pause, slowLook)
+	case began < max(j.keyUntil, j.accessUntil):
+		pause = quickLook
+	default:
+		pause = max(pause, quickLook)
+	}
+	if j.tty.exists() && j.lost == nil {
+		j.findStops(processes)
+	}
+	j.nextLook = steady.Now() + pause
+	return j.nextLook
+}
+
+// cpuTime is what dlm has used. Unlike elapsed time, it does not make looks rare on a busy machine.
+func cpuTime() time.Duration {
+	var usage unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage)
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// stopSignals end a command because somebody wants it to end, unlike those of a crash.
+var stopSignals = []syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGKILL}
+
+func (j *job) onChange(ws syscall.WaitStatus) {
+	how := jobend.Failure
+	switch {
+	case ws.Stopped():
+		j.onStop(ws.StopSignal())
+		return
+	case ws.Signaled():
+		j.OnSignal()
+		j.code = ExitSignal + int(ws.Signal())
+		if slices.Contains(stopSignals, ws.Signal()) {
+			how = jobend.Stopped
+		}
+	default:
+		j.code = ws.ExitStatus()
+		if j.code == 0 {
+			how = jobend.Success
+		}
+	}
+	if j.code == exitInterrupted && j.tty.isWith(j.child) { // the watchdog has missed this Ctrl-C
+		j.interrupt, how = cmp.Or(j.interrupt, InterruptGroup), jobend.Stopped
+	}
+	if j.tty.isWith(j.child) {
+		j.tty.give(j.group) // so that the watchdog reports a Ctrl-C during the wait for leftovers
+	}
+	j.child = 0
+	j.reaped()
+	j.machine.Exited(steady.Now(), how)
+}
+
+func causeOf(loss error) jobend.Cause {
+	switch {
+	case errors.Is(loss, client.ErrRevoked):
+		return jobend.Revoked
+	case errors.Is(loss, client.ErrExpired), errors.Is(loss, client.ErrHoldLimit):
+		return jobend.Expired
+	}
+	return jobend.TakenOver
+}
+
+// onLockLost terminates the command after the loss of j.l.
+func (j *job) onLockLost() {
+	j.losses = nil
+	cause := causeOf(j.l.Err())
+	left := j.lose(j.l.Err(), cause)
+	if cause == jobend.Revoked && left < j.KillAfter && j.KillAfter != DefaultKillAfter {
+		fmt.Fprintf(j.Stderr,
+			"dlm: the lease leaves the command only %s to stop; --kill-after %s needs a longer --ttl\n",
+			human.Span(left), human.Duration(j.KillAfter))
+	}
+}
+
+// lose begins to terminate the job, and returns the time until SIGKILL.
+func (j *job) lose(why error, cause jobend.Cause) (left time.Duration) {
+	now := steady.Now()
+	killAt := j.machine.Lose(now, cause)
+	if j.lost == nil {
+		j.lost = why
+		fmt.Fprintf(j.Stderr, "dlm: lock %q (token %d): %s: terminating the command\n",
+			j.l.Name(), j.l.Token(), j.Explain(why))
+		_ = j.watchdog.send(j.machine.WatchdogDeadlines())
+	}
+	return max(killAt-now, 0)
+}
+
+// checkLocks stands in for wait during a read.
+func (j *job) checkLocks() {
+	select {
+	case j.l = <-j.losses:
+		j.onLockLost()
+	default:
+	}
+	j.checkLease()
+}
+
+// checkLease passes on the latest end of the lease, and gives up if that is near.
+func (j *job) checkLease() {
+	if end, held := leaseEnd(j.Locks); held && j.lost == nil {
+		j.machine.Renewed(end)
+		if err := j.watchdog.send(j.machine.WatchdogDeadlines()); err != nil && j.child != 0 {
+			j.warnWatchdogGone()
+		}
+	}
+	if j.machine.Expiring(steady.Now()) {
+		j.lose(j.expiryReason(), jobend.LeaseNear)
+	}
+}
+
+// expiryReason says whether the session's lease or the hold limit is about to expire.
+func (j *job) expiryReason() error {
+	if end, lives := j.l.Session().LeaseEnd(); lives && end > j.machine.LeaseEnd() {
+		return ErrHoldLimitNear
+	}
+	return ErrLeaseNear
+}
+
+// warnWatchdogGone warns, once, that the command would now outlive a killed dlm.
+func (j *job) warnWatchdogGone() {
+	if j.warned {
+		return
+	}
+	j.warned = true
+	fmt.Fprintln(j.Stderr, "dlm: the watchdog has exited; if dlm is killed now, nothing will terminate the command")
+}
+
+// report tells the user about the processes that have not ended by themselves.
+func (j *job) report(d decision) {
+	if d.termedGroup {
+		j.sent[unix.SIGTERM] = time.Now()
+	}
+	if len(d.Awaited) > 0 && !j.LeavesHelpers {
+		fmt.Fprintf(j.Stderr, "dlm: the command has exited; keeping the lock up to %s for what it has left: %s\n%s\n",
+			human.Duration(j.Linger), d.summary, LeftoverAdvice)
+	}
+	if len(d.Cancelled) > 0 && !j.LeavesHelpers {
+		fmt.Fprintf(j.Stderr, "dlm: terminating what the command has left: %s\n", d.summary)
+	}
+	if len(d.Overdue) > 0 && j.machine.Cancelled() && !j.toldOfKill {
+		j.toldOfKill = true
+		fmt.Fprintf(j.Stderr, "dlm: the cancelled job still had %s after %s; sending SIGKILL. --kill-after allows more time.\n",
+			d.summary, human.Duration(j.KillAfter))
+	}
+	if j.lost == nil || j.unkillable {
+		return
+	}
+	for _, p := range d.Overdue {
+		if p.Foreign {
+			j.unkillable = true
+			fmt.Fprintf(j.Stderr,
+				"dlm: cannot terminate process %d (%s), which runs as another user: IT CONTINUES WITHOUT THE LOCK. "+
+					"Run 'dlm lock' as that user, or use the fencing token.\n", p.PID, awaitValue(j.stopper, processName, p.PID))
+		}
+	}
+}

@@ -1,0 +1,149 @@
+package supervise
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"dlm/cmd/dlm/internal/process/jobend"
+	"dlm/cmd/internal/human"
+)
+
+// ownExecutable works even if an upgrade has replaced the file.
+func ownExecutable() (string, error) { return "/proc/self/exe", nil }
+
+func namelessFile() (*os.File, error) {
+	fd, err := unix.MemfdCreate("dlm-journal", unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, err
+	}
+	return os.NewFile(uintptr(fd), "journal"), nil
+}
+
+// identify returns the ID of a live process.
+func identify(pid int) (id jobend.ID, alive bool) {
+	p, ok := stat(pid)
+	return jobend.ID{PID: pid, Started: p.started}, ok && !p.dead
+}
+
+// isWatchdog checks the name first. The arguments are in the process's memory, which a page fault on a
+// stalled share can keep locked.
+func isWatchdog(pid int) bool {
+	name := processName(pid)
+	if name != "exe" && !strings.HasPrefix(name, "dlm") { // an emulator may resolve ownExecutable
+		return false
+	}
+	args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	return strings.HasSuffix(string(args), "\x00"+WatchdogVerb+"\x00")
+}
+
+// allPIDs returns the IDs of all processes, in ascending order.
+func allPIDs() (pids []int) {
+	dir, err := os.Open("/proc")
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(-1)
+	for _, name := range names {
+		pid, err := strconv.Atoi(name)
+		if err == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// children returns nothing if the kernel lacks CONFIG_PROC_CHILDREN. It can miss a child while another
+// one is being reaped.
+func children(parent int) (pids []int) {
+	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", parent))
+	for _, thread := range threads {
+		list, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/children", parent, thread.Name()))
+		for field := range strings.FieldsSeq(string(list)) {
+			pid, _ := strconv.Atoi(field)
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// withDescendants returns the given processes and their descendants, each once.
+func withDescendants(roots []int) (pids []int) {
+	seen := map[int]bool{}
+	for queue := slices.Clone(roots); len(queue) > 0; queue = queue[1:] {
+		pid := queue[0]
+		if seen[pid] {
+			continue
+		}
+		seen[pid] = true
+		pids = append(pids, pid)
+		queue = append(queue, children(pid)...)
+	}
+	return pids
+}
+
+type process struct {
+	pid, parent, group, session int
+	started                     uint64 // in clock ticks; it tells apart two processes with one ID
+	dead                        bool   // it only waits to be reaped
+	ignored                     jobend.SignalSet
+	su                          bool // it is su or runuser
+	stopped                     bool // by a signal
+}
+
+// describe returns p as package jobend sees it.
+func (p process) describe() jobend.Process {
+	return jobend.Process{
+		ID: jobend.ID{PID: p.pid, Started: p.started}, Parent: p.parent, Group: p.group, Session: p.session,
+	}
+}
+
+// newerThan reports whether p was started after q.
+func (p process) newerThan(q process) bool {
+	return p.started > q.started || p.started == q.started && p.pid > q.pid
+}
+
+// stat reads /proc/PID/stat: "PID (name) STATE PPID PGRP SESSION ...", where the name may hold anything.
+func stat(pid int) (p process, ok bool) {
+	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	fields := strings.Fields(string(line[bytes.LastIndexByte(line, ')')+1:]))
+	if len(fields) < 31 {
+		return process{}, false
+	}
+	number := func(field int) int {
+		n, _ := strconv.Atoi(fields[field])
+		return n
+	}
+	p = process{pid: pid, parent: number(1), group: number(2), session: number(3)}
+	p.started, _ = strconv.ParseUint(fields[19], 10, 64)
+	state, threads := fields[0], number(17)
+	p.ignored = jobend.SignalSet(number(30))
+	p.su = isSu(string(line[bytes.IndexByte(line, '(')+1 : bytes.LastIndexByte(line, ')')]))
+	p.stopped = state == "T"
+	p.dead = state == "X" || state == "Z" && threads <= 1 // the state is that of the first thread
+	return p, p.group >= 0                                // -1 while it is being reaped
+}
+
+// hasResumed reports whether a process that had stopped is known to be stopped no longer.
+func hasResumed(pid int) bool {
+	p, ok := stat(pid)
+	return ok && !p.stopped
+}
+
+// family returns a process's group and parent.
+func family(pid int) (pgrp, parent int, ok bool) {
+	p, ok := stat(pid)
+	return p.group, p.parent, ok
+}
+
+// processName returns the name that ps shows.
+func processName(pid int) string {
+	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+	return human.Printable(strings.TrimSpace(string(name)))
+}

@@ -1,0 +1,114 @@
+//go:build linux || darwin
+
+package supervise
+
+import (
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"dlm/cmd/dlm/internal/process/jobend"
+	"dlm/internal/slew"
+	"dlm/internal/steady"
+)
+
+// A read of /proc can block for ever: it may need a kernel lock, which the process holds while it waits
+// for a stalled file system. So whoever has a stopper reads only through await. Nothing in this file
+// reads /proc or waits for output.
+
+// The bounds of the pause between two checks of the lease during a read.
+const (
+	shortestCheck = 2 * time.Millisecond
+	longestCheck  = 50 * time.Millisecond
+)
+
+// await runs read, and enforces the lease until it returns. The lock may be lost by then.
+func (s *stopper) await(read func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		read()
+	}()
+	timer := time.NewTimer(shortestCheck)
+	defer timer.Stop()
+	for {
+		select {
+		case <-done:
+			return
+		case <-timer.C:
+			timer.Reset(s.enforceLease())
+		}
+	}
+}
+
+// awaitValue is await for a function that reads one thing about a process.
+func awaitValue[T any](s *stopper, read func(pid int) T, pid int) (value T) {
+	s.await(func() { value = read(pid) })
+	return value
+}
+
+// enforceLease does what cannot wait for a read, and returns the pause until the next call.
+func (s *stopper) enforceLease() time.Duration {
+	s.duringRead.Lock()
+	defer s.duringRead.Unlock()
+	s.followLease()
+	s.killGroupIfDue()
+	d := s.machine.Stalled(steady.Now(), s.stillKnown())
+	s.sendAll(d.Signals)
+	return min(max(slew.Nap(d.Wake-steady.Now()), shortestCheck), longestCheck)
+}
+
+// pidTrust is how long a process ID is taken for the same process without a check. More time passes only
+// if this process is suspended.
+const pidTrust = 2 * slowestLook
+
+// remember keeps a list for stillKnown.
+func (s *stopper) remember(processes []jobend.Process) {
+	s.lastSeen, s.seenAt = slices.Clone(processes), steady.Now()
+	if !slices.ContainsFunc(processes, func(p jobend.Process) bool { return p.PID == s.command }) {
+		s.command = 0
+	}
+}
+
+// stillKnown returns what remains of the last list. It is called throughout a stall, so it drops an ID
+// before the kernel reuses it.
+func (s *stopper) stillKnown() []jobend.Process {
+	now := steady.Now()
+	if s.seenAt != 0 && now > s.seenAt+pidTrust {
+		s.remember(nil)
+	}
+	s.lastSeen, s.seenAt = slices.DeleteFunc(s.lastSeen, hasMoved), now
+	return s.withCommand(s.lastSeen)
+}
+
+// hasMoved reports whether p has exited, or has left its group or session.
+func hasMoved(p jobend.Process) bool {
+	now, exists := locate(p.ID)
+	return !exists || now.Group != p.Group || now.Session != p.Session
+}
+
+// withCommand adds the command, which may have made a group of its own that no list has shown.
+func (s *stopper) withCommand(processes []jobend.Process) []jobend.Process {
+	if s.command == 0 {
+		return processes
+	}
+	command, exists := locate(jobend.ID{PID: s.command})
+	if !exists {
+		s.reaped()
+		return processes
+	}
+	return append(processes, command)
+}
+
+func locate(id jobend.ID) (p jobend.Process, exists bool) {
+	group, groupErr := unix.Getpgid(id.PID)
+	session, sessionErr := unix.Getsid(id.PID)
+	return jobend.Process{ID: id, Group: group, Session: session}, groupErr == nil && sessionErr == nil
+}
+
+func (s *stopper) killGroupIfDue() {
+	if s.machine.Lost() && s.machine.Killing(steady.Now()) {
+		s.tree.killGroup()
+	}
+}

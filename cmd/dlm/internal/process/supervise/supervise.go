@@ -1,0 +1,110 @@
+// Package supervise runs a command under locks that the caller already holds, until its job has ended.
+// Package jobend decides when that is, and which signals to send. This package finds the processes
+// (on macOS only those of the command's process group), sends the signals, and hands over the terminal.
+//
+// A watchdog process takes over if the caller is killed or suspended. The
+// watchdog is the caller's own executable, which must call [Watchdog] when its only argument is
+// [WatchdogVerb]. The package neither acquires nor releases locks, and works on Linux and macOS.
+package supervise
+
+import (
+	"errors"
+	"io"
+	"os"
+	"time"
+
+	"dlm/client"
+	"dlm/cmd/dlm/internal/process/jobend"
+)
+
+// Command describes what [Run] runs.
+type Command struct {
+	Path      string
+	Args, Env []string
+	// Locks belong to one session. Losing any of them terminates the command.
+	Locks []*client.Lock
+	// HoldLimit is the locks' hold limit, or 0 if they have none.
+	HoldLimit time.Duration
+	// KillAfter is the time between SIGTERM and SIGKILL after a cancellation, and, as far as the lease
+	// allows, after a revocation.
+	KillAfter time.Duration
+	// Linger is how long the rest of the job may outlive a command that has succeeded.
+	Linger time.Duration
+	// LeavesHelpers says that it is no failure if the rest has to be stopped, and needs no message.
+	LeavesHelpers bool
+	// LeaveRunning lets background processes outlive the command, unless a lock was lost.
+	LeaveRunning bool
+	// SpareDaemons lets processes in other sessions outlive a lost lock.
+	SpareDaemons bool
+	// Nested delivers the commands that use the locks too.
+	Nested *Nested
+	// Signals delivers the signals to forward. See [Notify].
+	Signals <-chan os.Signal
+	// OnSignal is called for each signal that asks the job to end or has ended the command, and may be
+	// called twice for one. It must not block.
+	OnSignal func()
+	// WatchdogEnv is the watchdog's environment.
+	WatchdogEnv []string
+	// Stderr receives messages for the user. Writing to it must never block.
+	Stderr io.Writer
+	// Explain words the loss of a lock for those messages.
+	Explain func(error) string
+}
+
+// Result says how a command has ended.
+type Result struct {
+	// Code is its exit code, or NotRun. If a signal ends the wait for its leftovers, it is that signal's.
+	Code int
+	// OutOfTime: it has succeeded, but its leftovers had to be stopped after Command.Linger.
+	OutOfTime bool
+	// Lost is why it had to be terminated, or was never started, or else nil.
+	Lost error
+	// Interrupt is to be repeated once the locks are released.
+	Interrupt Interrupt
+	// Outlived names the processes that have outlived the command, including daemons, or is "".
+	Outlived string
+}
+
+// Interrupt says who has yet to learn of a Ctrl-C that has ended the command.
+type Interrupt int
+
+// The kinds of Interrupt.
+const (
+	NoInterrupt    Interrupt = iota
+	InterruptSelf            // dlm has caught the SIGINT
+	InterruptGroup           // the command had the terminal, so dlm's process group has missed it
+)
+
+// The usual Command.KillAfter and Command.Linger.
+const (
+	DefaultKillAfter = jobend.DefaultKillAfter
+	DefaultLinger    = jobend.DefaultLinger
+)
+
+// LeftoverAdvice follows a message about processes that outlive a command.
+const LeftoverAdvice = "To stop helpers when the command exits, pass --linger 1s. For longer work, end the script with 'wait'.\n" +
+	"To let a service run on without the lock, start it with setsid (nohup is not enough), or pass --leave-running."
+
+// NotRun is the code that [Run] returns if it did not try to start the command.
+const NotRun = -1
+
+// WatchdogVerb is the hidden subcommand that starts the watchdog.
+const WatchdogVerb = "__guardian"
+
+// Reasons for which [Run] terminates a command, besides the errors of a lost lock.
+var (
+	ErrWatchdog      = errors.New("the watchdog terminated the command")
+	ErrHoldLimitNear = errors.New("the hold limit was about to expire")
+	ErrLeaseNear     = errors.New("the lease was about to expire")
+	// ErrOtherUser accompanies the reason if part of the command could not be terminated.
+	ErrOtherUser = errors.New("some of its processes belong to another user")
+)
+
+// Exit codes, as a shell uses them.
+const (
+	exitFailed    = 1
+	exitUsage     = 2
+	ExitCannotRun = 126 // the command was found but could not be executed
+	ExitNotFound  = 127 // the command was not found
+	ExitSignal    = 128 // plus the number of the signal that ended the command
+)

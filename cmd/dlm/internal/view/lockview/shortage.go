@@ -1,0 +1,92 @@
+package lockview
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client"
+	"dlm/cmd/dlm/internal/view/output"
+	"dlm/cmd/internal/human"
+)
+
+// Shortage is a dlmv1.Shortage as printed.
+type Shortage struct {
+	Selector      string   `json:"selector,omitempty" doc:"the waiters' --select"`
+	SlotsBelow    uint64   `json:"slots_below,omitempty" doc:"their --permits, below which their slots must be"`
+	Waiters       uint64   `json:"waiters" doc:"number of waiters that ask for the same"`
+	Needed        uint64   `json:"needed" doc:"number of slots that each needs"`
+	InService     uint64   `json:"in_service" doc:"number of matching slots in service"`
+	Disabled      []uint64 `json:"disabled" doc:"numbers of the matching slots that are disabled"`
+	DisabledNames []string `json:"disabled_names" doc:"names of the first 10 of those"`
+	Reasons       []string `json:"reasons,omitempty" doc:"up to 3 different reasons for which they are disabled"`
+}
+
+// OfShortage returns nil for nil.
+func OfShortage(s *dlmv1.Shortage) *Shortage {
+	if s == nil {
+		return nil
+	}
+	return &Shortage{
+		Selector: s.GetSelector(), SlotsBelow: s.GetSlotsBelow(), Waiters: s.GetWaiters(), Needed: s.GetNeeded(),
+		InService: s.GetInService(), Disabled: s.GetDisabled(), DisabledNames: s.GetDisabledNames(),
+		Reasons: s.GetReasons(),
+	}
+}
+
+// ShortageOf returns the shortage to which a waiter belongs, or nil if the pool lists none.
+func ShortageOf(pool client.PoolInfo, w Party) *Shortage {
+	at := slices.IndexFunc(pool.GetShortages(), func(s *dlmv1.Shortage) bool {
+		return s.GetSelector() == w.Selector && s.GetNeeded() == w.Weight && s.GetSlotsBelow() == w.SlotsBelow
+	})
+	if at < 0 {
+		return nil
+	}
+	return OfShortage(pool.GetShortages()[at])
+}
+
+// Demand says what each waiter needs, as in "2 slots with os=ios".
+func (s *Shortage) Demand() string {
+	text := output.Count(int(s.Needed), "slot")
+	if s.SlotsBelow != 0 {
+		text += fmt.Sprintf(" below %d", s.SlotsBelow)
+	}
+	if s.Selector != "" {
+		text += " with " + human.Printable(s.Selector)
+	}
+	return text
+}
+
+// DisabledSlots names the disabled matches, as in "slots a,b and 20 more".
+func (s *Shortage) DisabledSlots() string {
+	const most = 10
+	names := s.DisabledNames[:min(len(s.DisabledNames), most)]
+	if rest := len(s.Disabled) - len(names); rest > 0 {
+		return fmt.Sprintf("%s and %d more", ListSlots(names), rest)
+	}
+	return ListSlots(names)
+}
+
+// DisabledFor names the disabled matches and their reasons, as in: slots a,b for "new hub".
+func (s *Shortage) DisabledFor() string {
+	if len(s.Reasons) == 0 {
+		return s.DisabledSlots()
+	}
+	return s.DisabledSlots() + " " + ForReasons(s.Reasons)
+}
+
+// ForReasons completes "disabled" with at least one reason.
+func ForReasons(reasons []string) string {
+	quoted := make([]string, len(reasons))
+	for i, why := range reasons {
+		quoted[i] = strconv.Quote(why)
+	}
+	return "for " + strings.Join(quoted, ", ")
+}
+
+// Cause says why the waiters wait, to follow "needs" or "need".
+func (s *Shortage) Cause() string {
+	return fmt.Sprintf("%s (%d in service); disabled: %s", s.Demand(), s.InService, s.DisabledFor())
+}
