@@ -19,11 +19,13 @@ import (
 	"dlm/replica/admission"
 )
 
-// A recovery may take minutes, and whoever supervises the server wants to know meanwhile that it lives and does not serve yet. So
-// connections are accepted from the start: health is answered at once, and all else waits for as long as a short recovery
-// takes, then hears why. Clients that have given up are gone by then as well.
+// A recovery may take minutes. Meanwhile a supervisor needs to see that the server is alive but not yet
+// serving, so the server accepts connections from the start. It answers health checks at once. Other
+// calls wait for as long as a short recovery takes, and then fail with the reason. This also frees the
+// calls of clients that have given up.
 
-// admitPatience is how long that is: shorter than clients wait for the first word of a stream.
+// admitPatience is how long a call waits for the recovery. It is shorter than the clients' timeout for
+// the first message of a stream.
 const admitPatience = time.Second
 
 var (
@@ -38,7 +40,8 @@ var (
 	errNoInodes   = status.Error(codes.Unavailable, "the server cannot store its log or the cluster's files: the disk is full, for lack of inodes; it resumes as soon as there are enough")
 )
 
-// admit returns when the server can serve, or why it does not.
+// admit waits up to admitPatience for the server to be ready. It returns nil if the server can serve
+// the call, and otherwise the reason why it cannot.
 func (s *Server) admit(ctx context.Context) error {
 	select {
 	case <-s.ready:
@@ -59,7 +62,7 @@ func (s *Server) admit(ctx context.Context) error {
 	}
 }
 
-// why is what keeps the server from serving just now.
+// why returns the reason why the server is not serving now.
 func (s *Server) why() error {
 	select {
 	case <-s.stop:
@@ -95,22 +98,23 @@ func (s *Server) why() error {
 	}
 	switch {
 	case v == nil:
-		return errStopping // it is about to
+		return errStopping // the server is about to stop
 	case v.Leader == v.Self:
 		return errBegins
 	}
 	return errBehind
 }
 
-// leadsAlone returns nil unless this server is of a group in which it does not lead. Who has come before the server knew that has not been
-// shown the way to the leader. He finds it when he connects again, which he has to.
+// leadsAlone returns nil unless the server is a cluster member that is not serving as the leader. A
+// client that connected before the server knew its role was not forwarded to the leader. So leadsAlone
+// closes the client connections, and the clients reach the leader when they reconnect.
 func (s *Server) leadsAlone() error {
 	v := s.router.View()
 	if v == nil || v.Serves {
 		return nil
 	}
 	select {
-	case <-s.stop: // the node cuts them, once they have had time to go to its successor
+	case <-s.stop: // the node closes them, after the clients have had time to move to the successor
 	default:
 		s.closeClients()
 	}
@@ -124,7 +128,8 @@ func (s *Server) leadsAlone() error {
 // not serving. Only callers on the same machine and authenticated ones get the reason.
 const HealthWhy = "dlm-why"
 
-// ours says whether a method asks for the recovered state. Health and reflection do not.
+// ours reports whether a method belongs to a dlm service. Unlike health checks and reflection, those
+// need the recovered state.
 func ours(method string) bool { return strings.HasPrefix(method, "/"+dlmPackage) }
 
 func aboutHealth(method string) bool { return strings.HasPrefix(method, "/grpc.health.v1.Health/") }
@@ -137,7 +142,7 @@ func refusal(ctx context.Context, method string) error {
 	return listener.Refusal(ctx)
 }
 
-// dlmPackage begins the names of our services.
+// dlmPackage is the prefix of the names of dlm's gRPC services.
 var dlmPackage = string(dlmv1.File_dlm_v1_dlm_proto.Package()) + "."
 
 func (s *Server) admitCall(ctx context.Context, r any, info *grpc.UnaryServerInfo, call grpc.UnaryHandler) (any, error) {
@@ -148,7 +153,7 @@ func (s *Server) admitCall(ctx context.Context, r any, info *grpc.UnaryServerInf
 		}
 		return nil, why
 	}
-	if ours(info.FullMethod) && !bootstraps { // which is for a server without state
+	if ours(info.FullMethod) && !bootstraps { // a server without state must accept a bootstrap
 		if err := s.admit(ctx); err != nil {
 			return nil, err
 		}
@@ -176,20 +181,22 @@ func (s *Server) admitStream(srv any, st grpc.ServerStream, info *grpc.StreamSer
 	return serve(srv, budgetedStream{st, s})
 }
 
-// interruptible is a listener whose Accept can be ended without closing it, as those of TCP and of Unix sockets can.
+// interruptible is a listener whose Accept can be interrupted without closing it. TCP and Unix
+// listeners qualify.
 type interruptible interface {
 	net.Listener
 	SetDeadline(time.Time) error
 }
 
-// earlyAccept accepts connections before Serve is called. Until then the listener is its owner's: Open may still fail.
+// earlyAccept accepts connections before Serve is called. Until then the listener belongs to the caller
+// of Open, and must stay open if Open fails.
 type earlyAccept struct {
 	interruptible
 	taken  atomic.Bool
-	result chan error // of gRPC's Serve
+	result chan error // receives the result of gRPC's Serve
 }
 
-// acceptEarly begins, if the listener allows it.
+// acceptEarly starts accepting connections. It returns nil if the listener is not interruptible.
 func (s *Server) acceptEarly() *earlyAccept {
 	l, ok := s.opts.Listener.(interruptible)
 	if !ok {
@@ -200,7 +207,7 @@ func (s *Server) acceptEarly() *earlyAccept {
 	return e
 }
 
-// Close is gRPC's.
+// Close is called by gRPC. Until take has been called, it only interrupts Accept.
 func (e *earlyAccept) Close() error {
 	if e.taken.Load() {
 		return e.interruptible.Close()
@@ -208,7 +215,8 @@ func (e *earlyAccept) Close() error {
 	return e.SetDeadline(time.Unix(1, 0))
 }
 
-// take gives the listener to Serve. The result is nil if nothing accepts yet.
+// take passes ownership of the listener to Serve, and returns the channel with gRPC's result. It
+// returns nil if e is nil.
 func (e *earlyAccept) take() chan error {
 	if e == nil {
 		return nil
@@ -217,7 +225,7 @@ func (e *earlyAccept) take() chan error {
 	return e.result
 }
 
-// end leaves the listener as it was.
+// end stops accepting after Open has failed. It leaves the listener open, without a deadline.
 func (e *earlyAccept) end(s *Server) {
 	if e == nil {
 		return

@@ -16,7 +16,8 @@ import (
 	"dlm/replica/backup"
 )
 
-// backupPatience is how long one part of a backup may take to be taken. Its files cannot be let go while it lasts.
+// backupPatience is how long a client may take to read one part of a backup. The server cannot remove
+// the backup's files while the backup runs.
 const backupPatience = time.Minute
 
 // backupMessage is how many bytes of a backup travel in one message.
@@ -78,13 +79,13 @@ func (s *Server) sendBackup(ctx context.Context, confirmationKey uint64, write f
 	}
 }
 
-// adminService is what gRPC sees of a Server's operation.
+// adminService implements the gRPC service Admin.
 type adminService struct {
 	dlmv1grpc.UnimplementedAdminServer
 	*Server
 }
 
-// Backup implements the rpc. A client that takes nothing for backupPatience is given up.
+// Backup implements the RPC. It aborts the backup if the client reads nothing for backupPatience.
 func (s adminService) Backup(r *dlmv1.BackupRequest, stream grpc.ServerStreamingServer[dlmv1.BackupPart]) error {
 	if err := s.mayOperate(stream.Context(), "take a backup"); err != nil {
 		return err
@@ -116,7 +117,7 @@ func (s adminService) Backup(r *dlmv1.BackupRequest, stream grpc.ServerStreaming
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		// Returning ends the stream, and with it a Send that hangs.
+		// Returning ends the stream, which unblocks a pending Send.
 		if cause := context.Cause(ctx); cause == slow {
 			return slow
 		}

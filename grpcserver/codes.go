@@ -8,8 +8,9 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// codeOf maps every reason to the code that unary calls end with. The codes follow gRPC's own rules: Unavailable, and only
-// it, may be repeated as it is; Aborted wants a step back; FailedPrecondition will not change by repeating.
+// codeOf maps each reason to the status code of a unary call. The codes follow gRPC's guidelines: only
+// Unavailable may be retried unchanged, Aborted calls for a retry at a higher level, and a retry does
+// not cure FailedPrecondition.
 var codeOf = map[dlmv1.Reason]codes.Code{
 	dlmv1.Reason_REASON_OK:              codes.OK,
 	dlmv1.Reason_REASON_INVALID:         codes.InvalidArgument,
@@ -56,7 +57,8 @@ func Code(r dlmv1.Reason) codes.Code {
 	return codes.Unknown
 }
 
-// reasonError is the status of an answer that is not OK; the answer travels along for programs to read.
+// reasonError returns the gRPC error for an answer that is not OK. It attaches the answer as a status
+// detail.
 func reasonError(r dlmv1.Reason, detail string, answer protoadapt.MessageV1) error {
 	text := r.String()
 	if detail != "" {

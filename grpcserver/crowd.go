@@ -5,22 +5,23 @@ package grpcserver
 // yielding only adds latency.
 
 const (
-	// crowdPeers is the number of connections from which yielding pays.
+	// crowdPeers is the number of connections in one turn at which yielding begins to pay off.
 	crowdPeers = 8
-	// crowdTurns is for how many turns such a number counts. If one small batch ended the yielding, the
-	// next batches would be small because of that.
+	// crowdTurns is how many turns the loop keeps yielding after that. If one small batch ended the
+	// yielding, the following batches would stay small as a result.
 	crowdTurns = 8
 )
 
 // crowdDetector decides whether the event loop yields.
 type crowdDetector struct {
-	// syncBlocksReads means that a sync keeps Go's only processor. Then a batch never forms unless the
-	// loop yields, however many connections are active.
+	// syncBlocksReads means that a sync occupies Go's only processor. Then a batch never forms unless
+	// the loop yields, however many connections are active.
 	syncBlocksReads bool
 	turnsLeft       int
 }
 
-// observe records a turn that has sent frames to so many connections, and reports whether to yield.
+// observe records a turn that has sent frames to the given number of connections, and reports whether
+// to yield.
 func (d *crowdDetector) observe(peers int) bool {
 	d.turnsLeft = max(d.turnsLeft-1, 0)
 	if peers >= crowdPeers {

@@ -5,7 +5,8 @@ import (
 	"dlm/replica"
 )
 
-// tellDisk logs each change of the disk's room: what is refused from now on, and when that is over.
+// tellDisk records and logs a change of the disk's level, which determines the requests that are
+// refused.
 func (s *Server) tellDisk(d replica.Disk) {
 	s.noInodes.Store(d.LacksInodes)
 	s.noRoom.Store(d.Level == replica.DiskFull)
@@ -26,7 +27,8 @@ func (s *Server) tellDisk(d replica.Disk) {
 	}
 }
 
-// tellMove logs that this leader hands over of its own accord, and counts it if its disk is the reason.
+// tellMove logs that this leader has decided to transfer leadership, and counts the transfer if its
+// disk is the reason.
 func (s *Server) tellMove(to uint64, reason string) {
 	log := s.opts.Logger.With("reason", reason, "member", memberid.Format(to))
 	switch reason {

@@ -8,15 +8,15 @@ import (
 	"dlm/internal/memberid"
 )
 
-// disputes tells an operator of members whose lock tables differ while nobody can say whose is right. The node says so with each report of a
-// member, also while the report that will decide it is still on its way.
+// disputes logs an error when members' lock tables have diverged and no majority agrees on one. The
+// node signals a dispute after each member's report, even while the deciding report is still in flight.
 type disputes struct {
-	since, last time.Time // of the present one
+	since, last time.Time // first and latest signal of the current dispute
 	told        time.Time
 }
 
 const (
-	// disputeMeant is how long one lasts before an operator hears of it: members report once a second.
+	// disputeMeant is how long a dispute must last before it is logged. Members report once a second.
 	disputeMeant = 3 * time.Second
 	disputeNews  = time.Minute
 )

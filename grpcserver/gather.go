@@ -16,7 +16,7 @@ const (
 
 // gatherer lets the readers run. Its own goroutine yields, so that the event loop can stop waiting.
 type gatherer struct {
-	start, done chan struct{} // each holds one
+	start, done chan struct{} // capacity 1
 	timer       *time.Timer
 	late        bool // the event loop has stopped waiting, and has not received from done since
 }

@@ -33,7 +33,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 
 func (w watched) marshal() (mem.BufferSlice, error) {
 	b, err := proto.Marshal(w.message)
-	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(b)) { // gRPC gives no such buffer back
+	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(b)) { // gRPC never calls Put for these
 		w.sent()
 		return mem.BufferSlice{mem.SliceBuffer(b)}, err
 	}

@@ -48,7 +48,7 @@ func (a admitted) connect(ctx context.Context, r web.Receiver) (web.Stream, erro
 func (w *webStream) Send(requests []*dlmv1.Request) {
 	s := service{Server: w.server}
 	e := event{kind: eventFrame, conn: w.id, key: w.client.JWT.Key(), frame: &dlmv1.ClientFrame{Requests: requests}}
-	// Each HTTP request has its own goroutine, so an inline one keeps no other from being read.
+	// Each HTTP request has its own goroutine, so running one inline does not delay reading the others.
 	if s.soleSender(&w.sender) && len(requests) <= maxInlineItems && s.runInline(e) {
 		return
 	}

@@ -11,23 +11,23 @@ import (
 	"dlm/replica"
 )
 
-// event is something for the node goroutine. Which fields are set follows from the kind.
+// event is an input for the event loop. Its kind determines which fields are set.
 type event struct {
 	kind  eventKind
 	key   core.KeyState // eventCall, eventFrame
 	conn  uint64
 	peer  outbox.Peer        // of a new connection
-	who   string             // at the other end of it
+	who   string             // the new connection's principal
 	from  replica.Origin     // eventStream, eventCall
 	frame *dlmv1.ClientFrame // eventCall, eventFrame
 	file  replica.FileResult
 	log   replica.LogResult         // eventLogDone
 	err   error                     // eventAbort
 	begun chan<- struct{}           // eventTurn; closed during the turn
-	parts chan<- replica.BackupPart // eventBackup; holds backupParts
-	leads chan<- bool               // eventStop: whether there is a lead to hand over; holds one
+	parts chan<- replica.BackupPart // eventBackup; capacity backupParts
+	leads chan<- bool               // eventStop: whether leadership must be transferred; capacity 1
 	data  []byte                    // eventPeer
-	cost  int64                     // eventCall, eventFrame, eventPeer: bytes of memory, about
+	cost  int64                     // eventCall, eventFrame, eventPeer: estimated bytes of memory
 
 	inspect func(*core.Core) // eventInspect
 	refused *intake.Refusal  // eventFrame: why its only request or read was not decoded; usually nil
@@ -40,24 +40,25 @@ const (
 	eventStandby                     // the same, by a client that waits for this member to lead
 	eventCall                        // a unary call: a connection and its only frame
 	eventFrame                       // a frame arrived on a stream
-	eventDisconnect                  // a stream or a call has gone
-	eventGone                        // a call has gone without hearing what became of its acquire, which is to be cancelled with it
-	eventPeer                        // a message of another member, whose id is conn
+	eventDisconnect                  // a stream or a call has ended
+	eventGone                        // a caller has left without the result of its cancel_with_call acquire
+	eventPeer                        // a message from the member whose ID is conn
 	eventPeerLost                    // the process of another member, whose id is conn, has ended
-	eventTaken                       // a stream has sent what it had when the node asked
+	eventTaken                       // a stream has sent the frames that the node was waiting for
 	eventLogDone
 	eventFileDone
 	eventTurn       // only brings the node up to date
 	eventInspect    // see withTable
-	eventBackup     // somebody wants a backup; conn names it
-	eventBackupNext // its next part
-	eventBackupEnd  // no more of it
-	eventStop       // refuse what is new, end when idle
+	eventBackup     // start a backup, whose ID is conn
+	eventBackupNext // read the backup's next part
+	eventBackupEnd  // end the backup
+	eventStop       // refuse new requests, and end when idle
 	eventAbort      // end now
 )
 
 // eventClass is a class of events whose bytes are limited together. Each has its own limit, so that
-// neither clients nor large appends keep a heartbeat or a vote waiting, and no large frame a renewal.
+// neither clients nor large appends delay a heartbeat or a vote, and large frames do not delay a
+// renewal.
 type eventClass int
 
 const (
@@ -100,7 +101,8 @@ func newInbox(limit int64) *inbox {
 	return b
 }
 
-// put adds an event, after waiting for space if it is a frame. It says false if the node goroutine has ended.
+// put adds an event, after waiting for space if it is a frame. It returns false if the node goroutine
+// has ended.
 func (b *inbox) put(e event) bool { return b.putUnlessEnded(e, nil) }
 
 // putUnlessEnded is put for a stream. It stops waiting once the stream has ended, because the node
@@ -142,12 +144,12 @@ func (b *inbox) pending() int {
 func (b *inbox) nudge() {
 	select {
 	case b.wake <- struct{}{}:
-	default: // it will wake up in any case
+	default: // a wake-up is already pending
 	}
 }
 
-// take returns everything that has arrived and gives the caller's former slice back for reuse. Call it after a receive
-// from wake, or at any other time: it then returns what there is.
+// take returns all pending events, which may be none, and keeps the caller's previous slice for reuse.
+// It may be called at any time, not only after a receive from wake.
 func (b *inbox) take(reuse []event) []event {
 	clear(reuse)
 	b.mu.Lock()
@@ -163,7 +165,7 @@ func (b *inbox) take(reuse []event) []event {
 	return taken
 }
 
-// close lets every put fail from now on, and returns what nobody has taken.
+// close makes every later put fail, and returns the pending events.
 func (b *inbox) close() []event {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -173,8 +175,8 @@ func (b *inbox) close() []event {
 	return late
 }
 
-// frameCost is about what a frame takes in memory: a request with nothing in it is two bytes on the wire and some
-// hundred here.
+// frameCost estimates the memory that a decoded frame uses. An empty request has two bytes on the wire,
+// but a few hundred in memory.
 func frameCost(f *dlmv1.ClientFrame) int64 {
 	cost := dlmv1.RequestFootprint * (1 + len(f.GetRequests()) + len(f.GetReads()))
 	for _, r := range f.GetRequests() {

@@ -24,7 +24,7 @@ type lockout struct {
 
 	active atomic.Bool
 
-	// What active was derived from. Tokens expire at full seconds.
+	// The inputs from which active was last computed. Tokens expire at whole seconds.
 	tokens *core.AccessTokens
 	second int64
 }

@@ -30,7 +30,7 @@ type groupService struct {
 	*Server
 }
 
-// ask calls the node between two turns. It says false if the node has ended.
+// ask runs a function on the node between two turns. It returns false if the node has ended.
 func (l *nodeLoop) ask(what func(now time.Duration, n *replica.Node)) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -38,13 +38,13 @@ func (l *nodeLoop) ask(what func(now time.Duration, n *replica.Node)) bool {
 		return false
 	}
 	what(l.clock(), l.node)
-	l.inbox.nudge() // for what follows from it
+	l.inbox.nudge() // a turn carries out the effects
 	return true
 }
 
 var errNoChange = status.Error(codes.Unimplemented, "this server version does not support the requested membership change")
 
-// ChangeMembers implements the rpc. It begins what was asked, and says whether it is done.
+// ChangeMembers implements the RPC. It starts the requested change, and reports whether it is complete.
 func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersRequest) (*dlmv1.ChangeMembersAnswer, error) {
 	if err := s.mayOperate(ctx, "change the members"); err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (s groupService) ChangeMembers(ctx context.Context, r *dlmv1.ChangeMembersR
 	}
 	if err != nil {
 		s.audit.Refused("members", "membership change refused", caller, append(args, "error", err)...)
-	} else if text := r.String(); !done && *s.asked.Swap(&text) != text { // whoever asks asks again until it is done
+	} else if text := r.String(); !done && *s.asked.Swap(&text) != text { // log once: the client polls
 		s.audit.Action("members", "membership change requested by an operator", caller, args...)
 	}
 	switch {
@@ -90,7 +90,8 @@ func (s *Server) auditJoin(m *dlmv1.Member) {
 		"member", memberid.Format(m.GetId()), "name", audit.Clip(m.GetName()), "address", audit.Clip(m.GetAddress()))
 }
 
-// mayOperate refuses those who have no right to what the log does not see: backups, and changes of the members.
+// mayOperate returns an error unless the caller has the operate permission. It guards the actions that
+// the lock table does not check: backups and membership changes.
 func (s *Server) mayOperate(ctx context.Context, what string) error {
 	a, err := service{Server: s}.Query(ctx, &dlmv1.Read{Op: &dlmv1.Read_GetRights{GetRights: &dlmv1.GetRights{Verb: "operate"}}})
 	if err != nil || a.GetAllowed() {

@@ -24,9 +24,9 @@ func (h startHost) Deliver(from uint64, data []byte) bool {
 // PeerLost implements transport.Host.
 func (h startHost) PeerLost(member uint64) { h.s.inbox.put(event{kind: eventPeerLost, conn: member}) }
 
-// trusts accepts a peer without credentials, which must be on this machine, only while any local
-// client may do everything anyway. Before the log is replayed, only an unused directory is known to
-// have no rights.
+// trusts accepts a peer without credentials, which must be on this machine, only while any local client
+// may do everything anyway. Before the log is replayed, only an unused directory is known to have no
+// permissions.
 func (s *Server) trusts(self *admission.Hello) bool {
 	if s.opts.credentials().Present() {
 		return true
@@ -39,7 +39,8 @@ func (s *Server) trusts(self *admission.Hello) bool {
 	}
 }
 
-// errUnprovenMember: rights would mean nothing if every local user could join as a member.
+// errUnprovenMember refuses a peer without credentials. Permissions would be useless if any local user
+// could join as a member.
 var errUnprovenMember = errors.New("the cluster has permissions, and the other server has neither a certificate nor a secret: start both with --peer-secret FILE")
 
 // servePeer serves another server's connection, after its preface.
@@ -70,8 +71,8 @@ func (s *Server) withPeer(c *listener.Conn, accept func(transport.Incoming) erro
 	return err
 }
 
-// checkUnproven refuses a peer without credentials if the cluster has rights. A cluster that already
-// has other members only warns, because it cannot tell them from an intruder.
+// checkUnproven refuses a peer without credentials if the cluster has permissions. A cluster that
+// already has other members only warns, because it cannot tell them from an intruder.
 func (s *Server) checkUnproven(from string) error {
 	switch {
 	case s.opts.credentials().Present() || s.mux.Tokens() == nil:
@@ -85,7 +86,7 @@ func (s *Server) checkUnproven(from string) error {
 }
 
 // awaitPresence waits until the server knows what its directory holds. A running server also has to
-// know the rights, which are in its log.
+// know the permissions, which are in its log.
 func (s *Server) awaitPresence() error {
 	for _, known := range []<-chan struct{}{s.starter.Announced(), s.ready} {
 		select {

@@ -25,7 +25,7 @@ const (
 
 // diagnosis is why the server has no leader.
 type diagnosis struct {
-	due    chan struct{} // has a token after the leader was lost
+	due    chan struct{} // signaled after the leader was lost
 	text   atomic.Pointer[string]
 	logged ratelog.Limiter
 }
@@ -76,7 +76,7 @@ func (s *Server) diagnose(ctx context.Context) {
 	}
 }
 
-// logDemotion logs that this leader takes the vote of a member that is out of service.
+// logDemotion logs that this leader demotes a voter that is out of service to a learner.
 func (s *Server) logDemotion(member uint64, out time.Duration) {
 	s.opts.Logger.Warn("a voter is out of service and becomes a learner; start it again, or remove it if it is gone for good",
 		"member", memberid.Format(member), "for", out.Round(time.Second).String())

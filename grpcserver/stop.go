@@ -10,11 +10,14 @@ import (
 	"dlm/wal"
 )
 
-// drainTimeout is how long a stop waits for clients to take their last frames, once nothing is left to be decided.
+// drainTimeout is how long a shutdown waits for clients to read their last frames, after the node has
+// stopped.
 const drainTimeout = 2 * time.Second
 
-// shutdown stops gracefully: nothing new, finish what was taken, send it, mark the log, close. A leader first hands over. Until it has, it
-// needs its connections to the others, and holds new ones of clients.
+// shutdown stops gracefully. It rejects new requests, finishes the accepted ones, sends their
+// responses, marks the log as cleanly closed, and closes the directory. A leader first transfers
+// leadership. Until then it keeps its connections to the other members, and new client connections
+// wait.
 func (s *Server) shutdown(node <-chan error) error {
 	s.opts.Logger.Info("stopping")
 	began := time.Now()
@@ -32,10 +35,10 @@ func (s *Server) shutdown(node <-chan error) error {
 		select {
 		case handsOver = <-leads:
 		case err := <-node:
-			if err != nil { // it has failed before it heard of the stop
+			if err != nil { // the node failed before it saw the stop event
 				return s.fail(err)
 			}
-			over := make(chan error, 1) // it has stopped already, so there is nothing to hand over
+			over := make(chan error, 1) // the node has already stopped: there is nothing to transfer
 			over <- nil
 			node = over
 		}
@@ -49,7 +52,7 @@ func (s *Server) shutdown(node <-chan error) error {
 			return s.fail(err)
 		}
 	case <-timeout.C:
-		// The disk does not answer, so nothing may touch the store.
+		// Disk I/O is stuck, so the store must not be sealed or closed.
 		s.inbox.put(event{kind: eventAbort, err: ErrStopTimeout})
 		<-node
 		s.stopNow()
@@ -62,14 +65,15 @@ func (s *Server) shutdown(node <-chan error) error {
 	select {
 	case <-drained:
 	case <-time.After(min(drainTimeout, s.opts.StopTimeout)):
-		s.stopNow() // somebody does not read, or watches health
+		s.stopNow() // a client is not reading, or has a health watch open
 		<-drained
 	}
 	s.endDisk()
 	s.running.Wait()
 	sealed := s.storage.Store.Seal()
 	if errors.Is(sealed, wal.ErrFull) {
-		// Nothing is lost without it: it only tells the next start that the last batch is whole.
+		// The mark only tells the next start that the last batch is complete. No data is lost without
+		// it.
 		s.opts.Logger.Warn("cannot mark the log as cleanly closed; stopping anyway", "error", sealed)
 		sealed = nil
 	}
@@ -80,8 +84,8 @@ func (s *Server) shutdown(node <-chan error) error {
 	return nil
 }
 
-// fail stops at once, after the node goroutine has ended with a fatal error. The log gets no mark: what the disk holds is for
-// the next start to find out.
+// fail stops at once, after the node goroutine has ended with a fatal error. It does not mark the log
+// as cleanly closed, so the next start has to check what is on disk.
 func (s *Server) fail(fatal error) error {
 	restart, fatal := s.starter.FenceAfter(fatal, admission.SoleVoter(s.loop.Describe()), s.loop.wasHealthy)
 	if restart {
@@ -107,11 +111,11 @@ func (s *Server) fail(fatal error) error {
 	case <-ended:
 		return errors.Join(err, s.storage.Close())
 	case <-time.After(s.opts.StopTimeout):
-		return err // a task hangs in the disk, and the process ends
+		return err // a disk task is stuck, and the process is about to exit
 	}
 }
 
-// stopNow ends all connections, whatever they are doing, and waits for what serves them.
+// stopNow closes all connections at once, and waits for their handlers.
 func (s *Server) stopNow() {
 	s.cutOnce.Do(func() { close(s.cut) })
 	s.mux.CloseAll()
@@ -119,14 +123,15 @@ func (s *Server) stopNow() {
 	s.mux.Wait()
 }
 
-// endDisk lets the log and the file goroutine end. The node goroutine, which feeds them, has ended.
+// endDisk makes the log and file goroutines exit. The node goroutine, which sends them tasks, must have
+// ended.
 func (s *Server) endDisk() {
 	s.starter.Mesh.Close()
 	close(s.loop.logs)
 	close(s.loop.files)
 }
 
-// restartError is also ErrRestart, without its text.
+// restartError wraps an error so that it also matches ErrRestart. It keeps the error's own text.
 type restartError struct{ error }
 
 func (e restartError) Unwrap() []error { return []error{e.error, ErrRestart} }

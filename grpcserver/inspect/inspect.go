@@ -13,10 +13,10 @@ import (
 	"dlm/wal/osfs"
 )
 
-// ErrNoStore: there is no data directory of a server.
+// ErrNoStore means that the path is not a server's data directory.
 var ErrNoStore = wal.ErrNoStore
 
-// ErrInUse: a server has the directory.
+// ErrInUse means that a running server has locked the directory.
 var ErrInUse = osfs.ErrLocked
 
 // Report is what a data directory holds.
@@ -27,17 +27,17 @@ type Report struct {
 	State *dlmv1.Status
 	// Time is cluster time at the end of the log.
 	Time time.Duration
-	// Damage lists everything that is wrong, each once. Empty: a server would start, and serve every file.
+	// Damage lists each problem once. If it is empty, a server would start and serve every file.
 	Damage []Damage
 }
 
-// File is a data file that the newest snapshot counts on.
+// File is a data file that the newest snapshot refers to.
 type File struct {
 	core.FileRecord
 	Damaged bool
 }
 
-// Damage is one thing that is wrong.
+// Damage describes one corruption.
 type Damage struct {
 	File   string
 	Offset int64
@@ -45,25 +45,26 @@ type Damage struct {
 	Advice string
 }
 
-// Entry is one entry of the log where it lies.
+// Entry is a log entry and its location on disk.
 type Entry struct {
 	File   string
 	Offset int64
 	Index  uint64
 	Term   uint64
-	// Batch is nil for the empty entry of a new term, and for what cannot be read: then Err says why.
+	// Batch is nil for the empty entry of a new term, and for an entry that cannot be decoded. In the
+	// latter case Err says why.
 	Batch *dlmv1.Batch
 	Err   error
 }
 
-// place is where the newest entry of an index lies.
+// place is the location on disk of the newest entry with a given index.
 type place struct {
 	file   string
 	offset int64
 }
 
-// Inspect reads the directory, and keeps servers off it meanwhile. visit, if it is not nil, gets the log's entries. Errors:
-// ErrNoStore, ErrInUse, or what the file system said.
+// Inspect reads the directory, and locks it against servers meanwhile. It passes each log entry to
+// visit, unless visit is nil. It returns ErrNoStore, ErrInUse, or an error of the file system.
 func Inspect(dir string, visit func(Entry)) (r *Report, err error) {
 	unlock, err := osfs.LockToRead(dir)
 	if err != nil {
@@ -95,8 +96,8 @@ func Inspect(dir string, visit func(Entry)) (r *Report, err error) {
 	return r, nil
 }
 
-// damage notes an error, unless one about the same place is there already. An error that names no place is told apart by what
-// it says.
+// damage records err, unless an error at the same location is already recorded. Errors without a
+// location are compared by their text.
 func (r *Report) damage(err error) {
 	if err == nil {
 		return
@@ -113,7 +114,7 @@ func (r *Report) damage(err error) {
 	r.Damage = append(r.Damage, d)
 }
 
-// restore brings the lock table up to the end of the log, and checks the data files that the snapshot counts on.
+// restore replays the log into the lock table, and checks the data files that the snapshot refers to.
 func (r *Report) restore(dir string, rec *wal.Recovered, places map[uint64]place) {
 	held, err := replica.Understand(rec)
 	if err != nil {
@@ -140,7 +141,8 @@ func (r *Report) restore(dir string, rec *wal.Recovered, places map[uint64]place
 	r.State.MemberId, r.State.Term, r.State.SnapshotIndex = rec.Identity.MemberID, rec.HardState.GetTerm(), rec.Snapshot.Index
 }
 
-// placed says where it is that a server refuses what the log and the snapshot hold.
+// placed adds a location to an error from replica.Understand: the first entry that cannot be decoded,
+// or else the newest snapshot.
 func (r *Report) placed(err error, rec *wal.Recovered, places map[uint64]place) error {
 	for _, e := range rec.Entries {
 		if _, bad := replica.DecodeEntry(e); bad != nil {

@@ -30,7 +30,8 @@ func (e *ShortWaitError) Error() string {
 
 func (e *ShortWaitError) Unwrap() error { return ErrShortWait }
 
-// checkWait refuses a wait that some of the leases outlast. No wait at all is a choice of its own.
+// checkWait refuses a wait that is shorter than any of the leases. It accepts 0, which is an explicit
+// choice not to wait.
 func checkWait(wait time.Duration, leases iter.Seq[Lease]) error {
 	var longer []Lease
 	for l := range leases {

@@ -180,7 +180,8 @@ func (in *batchIn) listAwaited(all map[string][]uint64) error {
 	return nil
 }
 
-// retention says in the lock table's terms that the awaited numbers below a request's own are needed.
+// retention encodes the awaited numbers up to own for the lock table: as a watermark, and a list of the
+// numbers below it.
 func retention(awaited []uint64, own uint64) (watermark uint64, below []uint64) {
 	at, _ := slices.BinarySearch(awaited, own)
 	for at > 0 && awaited[at-1] == awaited[at]-1 {

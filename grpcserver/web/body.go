@@ -30,7 +30,7 @@ func (c *call) decodeBody(budgets *budget.Set, in any) error {
 	if err != nil {
 		return err
 	}
-	_ = c.answer.SetReadDeadline(time.Time{}) // the caller may wait for long, and is heard if it goes away
+	_ = c.answer.SetReadDeadline(time.Time{}) // the call may wait long; net/http still detects a disconnect
 	lists, err := measureLists(b)
 	if err != nil {
 		return err

@@ -81,7 +81,7 @@ func (t *claims) enter(k, only *claim) bool {
 	if previous != nil {
 		previous.supersede()
 		<-previous.done
-		if previous.lead == k.lead { // otherwise another leader may have told the result
+		if previous.lead == k.lead { // otherwise another leader may have reported the result
 			k.pending = previous.pending
 		}
 	}
@@ -164,7 +164,7 @@ func (h *Handler) contend(ctx context.Context, k *claim, op *dlmv1.Acquire) (gra
 	if err != nil {
 		return grant{}, err
 	}
-	if numbering.IsInternal(n) { // a caller's own number stays its own: it may repeat it and be told the grant
+	if numbering.IsInternal(n) { // only a caller may repeat its own number and get the grant
 		k.pending = &attempt{op, n}
 		if g, err := h.resume(ctx, k); !unrelated(err) {
 			return g, err

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// endpoint is one request that can be made.
+// endpoint describes one route of the HTTP API.
 type endpoint struct {
 	operation    string // names the method in generated clients, so it must not change
 	method, path string
@@ -37,10 +37,11 @@ const (
 	post = http.MethodPost
 )
 
-// endpoints are in the order in which a path is compared with them: the name of a lock may have slashes.
+// endpoints lists the routes in the order in which they are matched. The order matters because lock
+// names may contain slashes.
 var endpoints []endpoint
 
-func init() { // the description of all is one of them
+func init() { // avoids an initialization cycle: /openapi.json describes the endpoints
 	endpoints = []endpoint{
 		at("acquireLock", post, "/v1/locks/{lock}/acquire", "Acquire a lock, waiting for it if necessary", (*Handler).acquire),
 		at("renewLock", post, "/v1/locks/{lock}/renew", "Renew a lock's lease, or learn why the lock was lost", (*Handler).renewLock),

@@ -95,7 +95,7 @@ const fileIDHeader = "Dlm-File-Id"
 // fileID returns the ID of the file that a read has found.
 func fileID(a *dlmv1.ReadAnswer) string { return fmt.Sprintf("%016x", a.GetFiles()[0].GetId()) }
 
-// content is a file's bytes from an offset to the end that it had when the request came.
+// content is a file's bytes from an offset up to its length at the time of the request.
 type content struct {
 	h      *Handler
 	latest *dlmv1.ReadAnswer // the piece that begins at from
@@ -121,7 +121,7 @@ func (h *Handler) piece(c *call, name string, from uint64) (*dlmv1.ReadAnswer, e
 
 func (*content) contentType() string { return "application/octet-stream" }
 
-// respond sends the file as a download: whatever is in it, no browser may take it for a page.
+// respond sends the file as a download, so that no browser renders its content as a page.
 func (f *content) respond(c *call, w http.ResponseWriter) {
 	info := f.latest.GetFiles()[0]
 	left := info.GetLength() - min(info.GetLength(), f.from)
@@ -145,7 +145,7 @@ func (f *content) respond(c *call, w http.ResponseWriter) {
 		f.latest = nil // the next piece may have to wait for memory
 		a, err := f.h.piece(c, info.GetFile(), f.from)
 		if err != nil || fileID(a) != id {
-			panic(http.ErrAbortHandler) // the caller sees that it is not whole
+			panic(http.ErrAbortHandler) // the caller sees that the body is incomplete
 		}
 		f.latest = a
 	}

@@ -8,7 +8,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// The lock table finds locks by how their names begin. What else people search for is looked for here, page by page, up to a bound.
+// The lock table only looks up locks by prefix. Other searches filter its pages here. They read
+// scanPage items at a time, and at most scanMost.
 const (
 	scanPage = 1000
 	scanMost = 200_000
@@ -59,7 +60,7 @@ func contains(text, find string) bool {
 	return strings.Contains(strings.ToLower(text), strings.ToLower(find))
 }
 
-// isOf says whether something belongs to a session that somebody searches for.
+// isOf reports whether the session of a holder, waiter or session record matches the search text.
 func isOf(x interface {
 	GetLabel() string
 	GetWho() string
@@ -109,7 +110,8 @@ func (h *Handler) locks(c *call, in *locksIn) (*locksOut, error) {
 	})
 }
 
-// scan asks for pages until there is enough. Without a search one page is the answer.
+// scan calls next for page after page, until next reports no more or scanMost items were scanned.
+// Without a search, it reads only one page.
 func scan(limit uint64, search bool, next func(limit uint64) (n int, more bool, err error)) error {
 	if !search {
 		_, _, err := next(limit)
@@ -123,9 +125,9 @@ func scan(limit uint64, search bool, next func(limit uint64) (n int, more bool, 
 	}
 }
 
-// full says whether so many are what was asked for.
+// full reports whether n results reach the requested limit.
 func full(n int, limit number) bool {
-	const standard = 100 // as the lock table's
+	const standard = 100 // the lock table's default limit
 	if limit == 0 {
 		limit = standard
 	}

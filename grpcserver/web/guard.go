@@ -17,7 +17,8 @@ import (
 //     browser sees only one origin.
 //   - Content-Type reveals an old browser's form, which has neither header but cannot send JSON.
 
-// protect tells browsers to take an answer as what it is, and for nobody else.
+// protect sets the headers that stop browsers from sniffing, caching or running a response, and from
+// giving it to another origin.
 func protect(h http.Header) {
 	h["X-Content-Type-Options"] = noSniff
 	h["Cross-Origin-Resource-Policy"] = sameOrigin
@@ -82,7 +83,8 @@ func hostOf(host string) string {
 	return strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
 }
 
-// checkType wants JSON, which no page may send to another origin without having asked.
+// checkType requires the type application/json, which a page cannot send to another origin without a
+// CORS preflight.
 func checkType(header string) error {
 	if header == "application/json" { // parsing would allocate
 		return nil

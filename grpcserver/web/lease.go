@@ -8,14 +8,14 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// mark is one sighting of cluster time: when the server's clock showed `at`, it had not gone beyond `stamp`.
+// mark is a clock sample. When the server's clock showed at, cluster time was at most stamp.
 type mark struct {
 	at    time.Duration
 	stamp uint64
 }
 
-// reaches is what the server's clock shows when cluster time comes to a deadline, or something earlier. Cluster time goes by the leader's
-// clock, and stands still while nobody leads.
+// reaches returns a lower bound for the server's clock at the moment when cluster time reaches
+// deadline. Cluster time follows the leader's clock, and pauses while there is no leader.
 func (m mark) reaches(deadline uint64) time.Duration {
 	if deadline <= m.stamp {
 		return m.at
@@ -23,15 +23,16 @@ func (m mark) reaches(deadline uint64) time.Duration {
 	return m.at + time.Duration(min(deadline-m.stamp, math.MaxInt64/4))
 }
 
-// lease is until when the lock table surely keeps something, by the server's clock.
+// lease is a time on the server's clock until which a session or a hold is guaranteed to last.
 type lease time.Duration
 
-// leaseOf is that of an answer to a new request, or of the hold in it if that ends earlier.
+// leaseOf returns the lease in the answer to a new request: the session's deadline, or the hold's if
+// that is earlier.
 func leaseOf(m mark, sessionDeadline, holdDeadline uint64) lease {
 	return min(lease(m.reaches(sessionDeadline)), limitOf(m, holdDeadline))
 }
 
-// limitOf is that of a hold with a limit of its own, of which 0 says that it has none.
+// limitOf converts a hold's own deadline to a lease. A deadline of 0 means no limit.
 func limitOf(m mark, holdDeadline uint64) lease {
 	if holdDeadline == 0 {
 		return math.MaxInt64
@@ -39,9 +40,10 @@ func limitOf(m mark, holdDeadline uint64) lease {
 	return lease(m.reaches(holdDeadline))
 }
 
-// left is for how long a caller may count on it from the moment at which it sent its request. That was before the request arrived here, so
-// it ends no later than it would if both had happened together. Its clock may go faster or slower than the leader's by the factor
-// rho, and it is the shorter time that counts.
+// left returns the milliseconds for which a caller may rely on a lease, counted from when it sent its
+// request. The result is measured from the request's arrival, which is later, so it errs on the safe
+// side. It is divided by rho, because the caller's clock may run slower than the leader's by that
+// factor.
 func (h *Handler) left(c *call, until lease) (int64, error) {
 	rho, err := h.rho(c)
 	if err != nil {

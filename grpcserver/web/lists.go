@@ -10,7 +10,8 @@ import (
 	"dlm/internal/memberid"
 )
 
-// What `dlm -o json` prints too has the same names here. Durations are in seconds of cluster time.
+// Fields that `dlm -o json` also prints have the same names here. Durations are in seconds of cluster
+// time.
 
 type pageIn struct {
 	Prefix string `json:"prefix" doc:"Return only names with this prefix."`
@@ -141,7 +142,7 @@ func (h *Handler) lock(c *call, _ *empty) (*lockInfo, error) {
 	return new(lockOf(a.GetLock(), a.GetStamp())), nil
 }
 
-// after is where the rest of a lock begins that an answer had no room for.
+// after returns the read that continues a lock's holders and waiters where a truncated answer ended.
 func after(l *dlmv1.LockInfo) *dlmv1.GetLock {
 	next := &dlmv1.GetLock{Lock: l.GetLock()}
 	if n := len(l.GetWaiters()); n > 0 {

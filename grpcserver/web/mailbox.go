@@ -332,7 +332,7 @@ func (m *mailbox) receive(f *dlmv1.ServerFrame) bool {
 	if hello := f.GetHello(); hello != nil {
 		m.driftPPM = hello.GetDriftPpm()
 	}
-	// A frame that has both for one acquire has the older news in its notices.
+	// If a frame has a notice and an answer for the same acquire, the notice is older.
 	for _, n := range f.GetNotices() {
 		if n.GetKind() == dlmv1.Notice_KIND_QUEUED {
 			m.queued(n)

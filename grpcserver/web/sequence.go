@@ -29,7 +29,7 @@ func (s session) identity() numbering.Session {
 	return numbering.Session{ID: s.id, Instance: s.instance, Key: s.key}
 }
 
-// send makes a new request of a session, and says when.
+// send sends a new request in a session, and returns a clock sample from when it was sent.
 func (h *Handler) send(ctx context.Context, s session, r *dlmv1.Request) (*dlmv1.Answer, mark, error) {
 	a, sent, err := h.numbers.Send(ctx, s.identity(), r)
 	return a, mark{sent, a.GetStamp()}, err
@@ -40,7 +40,7 @@ func (h *Handler) sendOnce(ctx context.Context, s session, r *dlmv1.Request, n n
 	return h.numbers.SendOnce(ctx, s.identity(), r, uint64(n))
 }
 
-// renew renews a session, and says until when it lasts and which of its locks are lost.
+// renew renews a session. The answer has the session's deadline and its lost locks.
 func (h *Handler) renew(ctx context.Context, s session) (mark, *dlmv1.Answer, error) {
 	sent, a, err := h.numbers.Renew(ctx, s.identity())
 	return mark{sent, a.GetStamp()}, a, err

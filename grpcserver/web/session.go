@@ -10,8 +10,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// session is what a handle names. The handle has all that a server needs to go on with it, so it is good on every member of a group and
-// after a restart, and nothing has to be remembered.
+// session is a decoded session handle. The handle contains all that a server needs to use the session.
+// So it is valid on every member and after a restart, and servers need not store it.
 type session struct {
 	id, instance uint64
 	ttl          time.Duration
@@ -20,7 +20,7 @@ type session struct {
 }
 
 const (
-	handleShared = 1 // opened by itself
+	handleShared = 1 // opened explicitly
 	handleLone   = 2 // opened by an acquire
 )
 
@@ -77,7 +77,7 @@ func (h *Handler) open(c *call, ttl *span, label string, p purpose) (session, le
 	if ttl != nil && *ttl == 0 {
 		return s, 0, invalid("ttl must be greater than 0; omit it to use the cluster's default")
 	}
-	_, _ = rand.Read(s.key[:]) // it never fails
+	_, _ = rand.Read(s.key[:]) // never fails
 	if p == forOperator {
 		copy(s.key[:], dlmv1.OperatorKey)
 	}
@@ -111,21 +111,21 @@ func (h *Handler) sendOpen(c *call, key []byte, ttl *span, label string) (*dlmv1
 	return a, err
 }
 
-// renewAtMost is how often a session is renewed at most.
+// renewAtMost is the shortest interval between renewals of a session.
 const renewAtMost = 100 * time.Millisecond
 
-// renewing renews a session until it is stopped.
+// renewing renews a session in the background until stop is called.
 func (h *Handler) renewing(ctx context.Context, s session) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		t := time.NewTicker(max(s.ttl/3, renewAtMost)) // whoever makes up a handle can write any TTL
+		t := time.NewTicker(max(s.ttl/3, renewAtMost)) // a forged handle can contain any TTL
 		defer t.Stop()
 		for {
 			select {
 			case <-t.C:
-				_, _, _ = h.renew(ctx, s) // if the session is lost, the acquire that waits is told
+				_, _, _ = h.renew(ctx, s) // if the session is lost, the waiting acquire gets the error
 			case <-ctx.Done():
 				return
 			}
@@ -137,10 +137,10 @@ func (h *Handler) renewing(ctx context.Context, s session) (stop func()) {
 	}
 }
 
-// giveBackTime is for what has to be done though the caller may be gone.
+// giveBackTime is the timeout for cleanup that must run even if the caller has left.
 const giveBackTime = 10 * time.Second
 
-// close ends a session and with it all that it has.
+// close closes a session, which releases its locks.
 func (h *Handler) close(c context.Context, s session) error {
 	return h.sendClose(c, s, closeRequest())
 }

@@ -61,15 +61,15 @@ func (a *Log) Action(kind, text, caller string, args ...any) {
 	a.log.Warn(text, append(append([]any{"audit", kind}, principal(caller)...), args...)...)
 }
 
-// Refused logs a request that was refused although its client got in.
+// Refused logs a refused request of a client that has passed authentication.
 func (a *Log) Refused(kind, text, caller string, args ...any) {
 	burst, every := principalBurst, principalEvery
 	if caller == "" {
-		burst, every = 0, 0 // as for any stranger
+		burst, every = 0, 0 // the default limit, as for any unauthenticated client
 	}
 	key := caller
 	if name, _ := core.SplitCaller(caller); acl.IsWorkload(name) {
-		key = name // it can get any number of tokens
+		key = name // a workload can get any number of tokens
 	}
 	limit := a.limit(a.principals, mostPrincipals, key, burst, every)
 	limit.Warn(a.log, text, append(append([]any{"audit", kind}, principal(caller)...), args...)...)

@@ -21,10 +21,10 @@ type Budget struct {
 	used    int            // by the granted reservations; at most size
 	granted map[Conn]int   // how many of those each connection has
 	queue   []*Reservation // waiting
-	overdue []*Reservation // empty unless queue is
+	overdue []*Reservation // empty unless queue is empty
 }
 
-// New returns a budget of so many bytes. A larger message gets all of it.
+// New returns a budget of the given size. A larger message gets all of it.
 func New(bytes int) *Budget { return &Budget{size: bytes, granted: map[Conn]int{}} }
 
 // Reservation is the right to use some of a budget. Nil stands for a message that needs none.
@@ -149,8 +149,8 @@ func (b *Budget) release(r *Reservation) {
 	b.grantWaiting()
 }
 
-// grantWaiting grants what fits. Only a connection's sole reservation overtakes, and only those that
-// are not.
+// grantWaiting grants the waiting reservations that fit, in order. A connection's sole reservation may
+// overtake those of connections that already have one. No other reservation overtakes.
 func (b *Budget) grantWaiting() {
 	for i := 0; i < len(b.queue); {
 		r := b.queue[i]

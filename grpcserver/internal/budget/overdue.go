@@ -7,8 +7,8 @@ const (
 	minRate = 32 << 10
 	// grace is how far a connection may fall behind minRate. It covers round trips and retransmissions.
 	grace = 5 * time.Second
-	// maxCredit limits what a connection gains by having been faster. It covers a client that takes a
-	// page of a file at once, and then processes it at minRate.
+	// maxCredit limits the time that a connection earns by exceeding minRate. It covers a client that
+	// reads a page of a file at once, and then processes it at minRate.
 	maxCredit = 8 * time.Second
 	// arrivalGrace replaces grace for a message that keeps nobody waiting.
 	arrivalGrace = 30 * time.Second
@@ -45,7 +45,8 @@ type limit struct {
 }
 
 // Watch is called when a message's transfer begins. From then on the reservation ends with its
-// connection, and is overdue while that is too slow. If it is evicted, evict must free its memory.
+// connection, and is overdue while the connection is too slow. If it is evicted, evict must free its
+// memory.
 func (r *Reservation) Watch(evict func()) {
 	if r == nil || r.conn == nil {
 		return
@@ -61,7 +62,7 @@ func (r *Reservation) Watch(evict func()) {
 // progress compares a connection with minRate.
 type progress struct {
 	conn    Conn
-	counted int64     // bytes that due includes
+	counted int64     // bytes already credited to due
 	due     time.Time // when it falls behind, unless it transfers more
 	last    time.Time // the end for a call that has stalled on a busy connection
 }

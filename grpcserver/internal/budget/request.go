@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// answerTime is how long a decoded request keeps others waiting. It may wait in a lock's queue for
-// days. From here on the node's own limit on pending requests covers it.
+// answerTime is how long a decoded request keeps its reservation before that becomes overdue. The
+// request may wait in a lock's queue for days. From then on, the node's own limit on pending requests
+// covers it.
 const answerTime = 2 * time.Second
 
 // firstPiece is the least that is reserved for a message that arrives in pieces.
@@ -106,7 +107,7 @@ func (q *Request) moveTo(overflow func(size int) (*Reservation, error), size int
 	return nil
 }
 
-// arrived ends the watch, so that a busy server may take any time to decode the request.
+// arrived removes the time limit, so that a busy server may take any time to decode the request.
 func (q *Request) arrived(err error) error {
 	if !q.Bytes.setLimit(nil) {
 		return ErrSlow

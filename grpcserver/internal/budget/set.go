@@ -48,7 +48,7 @@ func NewSet(share int) *Set {
 	}
 }
 
-// ForCall returns the budget in which a call waits whose request has so many bytes.
+// ForCall returns the budget in which a call waits, given the size of its request.
 func (s *Set) ForCall(bytes int) *Budget { return s.calls.of(bytes) }
 
 // ForWaiting returns the budget for what gRPC buffers of such a call while it waits.

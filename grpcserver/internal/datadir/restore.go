@@ -42,7 +42,7 @@ func Restore(dir string, owner osfs.Owner, r *backup.Reader, how core.Rebirth, n
 	return id.ClusterID, c.LastToken() + 1, owner.Give(dir)
 }
 
-// Replace puts the directory made in the place of dir, which is renamed to old.
+// Replace renames dir to old, and puts the directory made in its place.
 func Replace(made, dir, old string) error {
 	if err := exchange(made, dir); err != nil {
 		return errors.Join(fmt.Errorf("cannot replace %s with the new cluster: recover into another directory: %w", dir, err), os.RemoveAll(made))

@@ -12,11 +12,12 @@ import (
 // handshakes with the leader in flight. When the leader slows down, so does the forwarding.
 const (
 	minHandshakes = 4
-	// firstHandshakes applies until one has been timed.
+	// firstHandshakes is the limit until a handshake has been timed.
 	firstHandshakes = 64
 	maxHandshakes   = 1024
-	// handshakeEvery is the pace that the limit allows for while the leader answers at its fastest.
-	// So a distant leader gets more handshakes at once, and a busy one does not.
+	// handshakeEvery is the target interval between handshakes. The limit is the duration of the
+	// fastest handshake divided by it. So a distant leader gets more handshakes at once, and a busy one
+	// does not.
 	handshakeEvery = time.Millisecond
 )
 

@@ -75,8 +75,8 @@ func (c *Conn) prove(ctx context.Context, token string) (who Identity, err error
 		return unproven, errTokenInClear
 	}
 	why := c.unserved
-	if why == nil && !c.standby { // a follower admits nobody, and IsProbe has found the token
-		why = c.mux.handler.Admit(ctx) // the tokens are not known earlier
+	if why == nil && !c.standby { // a follower never passes Admit, and IsProbe has checked the token
+		why = c.mux.handler.Admit(ctx) // the tokens are unknown until the server serves
 	}
 	if status.Code(why) == codes.Unavailable && !c.getsDetailWith(token) {
 		why = ErrNoDetail
@@ -119,8 +119,9 @@ func (c *Conn) readToken(refused error) (why, err error) {
 	return why, nil
 }
 
-// reject reports a request that is refused for why, if that is a failed authentication, and returns
-// why. It is not called for a connection as such: one that closes without a request is no refusal.
+// reject passes why to Config.Rejected if it is an authentication failure, and returns why. It is
+// called for requests, not for connections: a connection that closes without a request is not a
+// refusal.
 func (c *Conn) reject(why error) error {
 	if report := c.mux.config.Rejected; report != nil && status.Code(why) == codes.Unauthenticated {
 		report(c.RemoteAddr().String(), strings.TrimPrefix(status.Convert(why).Message(), "this server refuses the client: "))
@@ -144,7 +145,7 @@ func tokenOf(header string) (token string, shown bool) {
 	return token, strings.HasPrefix(token, wire.TokenPrefix)
 }
 
-// tokenOf also shows any other bearer token, if the server accepts JWTs.
+// tokenOf also returns any other bearer token, if the server accepts JWTs.
 func (c *Conn) tokenOf(header string) (token string, shown bool) {
 	token, shown = tokenOf(header)
 	return token, shown || token != "" && c.forVerifier(token)

@@ -29,7 +29,8 @@ func (c *Conn) forVerifier(token string) bool {
 	return c.mux.config.Verifier != nil && !strings.HasPrefix(token, wire.TokenPrefix)
 }
 
-// foreignBesideCertificate is Verifier.IsForeign for a client that a certificate can name instead.
+// foreignBesideCertificate is Verifier.IsForeign for a client whose certificate can identify it
+// instead.
 func (c *Conn) foreignBesideCertificate(token string) (foreign, wellFormed bool) {
 	if !c.certified() || !c.forVerifier(token) {
 		return false, false
@@ -41,7 +42,7 @@ func (c *Conn) foreignBesideCertificate(token string) (foreign, wellFormed bool)
 // name in the certificate.
 func (c *Conn) ignoreUnlessRemembered(ctx context.Context, token string) (Identity, error) {
 	if !c.standby {
-		if err := c.mux.handler.Admit(ctx); err != nil { // the sessions are not known earlier
+		if err := c.mux.handler.Admit(ctx); err != nil { // the sessions are unknown until the server serves
 			return unproven, err
 		}
 	}
@@ -107,7 +108,7 @@ func (c *Conn) lookUpAndMark(ctx context.Context, token string) (Identity, error
 	if !current {
 		return who, err
 	}
-	who, err = c.lookUp(ctx, token) // the first look may have missed committed entries
+	who, err = c.lookUp(ctx, token) // the first lookup may have missed commits
 	if errors.Is(err, oidc.ErrUnused) {
 		err = refusal.MarkUnused(err, cluster)
 	}

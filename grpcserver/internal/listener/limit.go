@@ -68,7 +68,7 @@ const (
 	assumedMemory = 4 << 30
 )
 
-// ClientsIn returns how many clients fit into so many bytes of memory.
+// ClientsIn returns how many clients fit into the given bytes of memory.
 func ClientsIn(memory int64, withTLS bool) int64 {
 	if withTLS {
 		return max(memory/tlsClientBytes, minClients)

@@ -39,7 +39,8 @@ func (c *Conn) awaitTurn() error {
 		return nil // it is about to be refused or evicted
 	}
 	c.mux.pacer.Await()
-	// The wait does not count, or a long queue would only begin handshakes that time out.
+	// Restart the timeout after the wait. Otherwise a long queue would only begin handshakes that time
+	// out.
 	_ = c.SetDeadline(time.Now().Add(ConnectTimeout))
 	if hasHungUp(c.Conn) {
 		return io.EOF

@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// boundUnacknowledged bounds how long sent data may go without the peer's acknowledgement: meanwhile keep-alives are not sent.
+// boundUnacknowledged limits how long sent data may remain unacknowledged. TCP sends no keep-alive
+// probes while such data is outstanding.
 func boundUnacknowledged(tcp *net.TCPConn) {
 	most := int((PingAfter + PingTimeout) / time.Millisecond)
 	control(tcp, func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, most) })

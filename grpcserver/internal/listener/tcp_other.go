@@ -4,10 +4,10 @@ package listener
 
 import "net"
 
-// boundUnacknowledged leaves it to the system how long sent data may go without the peer's acknowledgement.
+// boundUnacknowledged does nothing here, so the system's timeout for unacknowledged data applies.
 func boundUnacknowledged(*net.TCPConn) {}
 
-// BoundUnsent leaves it to the system how much it buffers.
+// BoundUnsent does nothing here, so the system's buffer size applies.
 func BoundUnsent(net.Conn) {}
 
 func kernelCount(*net.TCPConn) int64 { return 0 }

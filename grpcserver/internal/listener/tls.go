@@ -81,15 +81,15 @@ func (k *Certificates) encrypt(c *Conn, first []byte) error {
 // carrier returns the fastest net.Conn that carries the plaintext of raw.
 func carrier(raw net.Conn) net.Conn {
 	if c, ok := raw.(*Conn); ok && len(c.unread) > 0 {
-		return c // the client has not waited for the hello
+		return c // the client has sent more without waiting for the hello
 	}
 	if kernelCount(tcpOf(raw)) == 0 {
-		return raw // which counts the bytes itself
+		return raw // the kernel does not count the bytes, so Conn must
 	}
 	if c, ok := raw.(*Conn); ok && c.secure != nil {
 		return c.secure
 	}
-	return tcpOf(raw) // wire is faster with a connection that it knows
+	return tcpOf(raw) // wire is faster with a plain *net.TCPConn
 }
 
 // callerInfo is what a gRPC call knows about its connection.

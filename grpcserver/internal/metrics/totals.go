@@ -16,7 +16,7 @@ import (
 type totals struct {
 	version  string
 	stats    func() (replica.Stats, bool)
-	recovery atomic.Int64 // nanoseconds until the server served; 0 = not yet
+	recovery atomic.Int64 // nanoseconds until the server began to serve; 0 before that
 
 	grants   *prometheus.CounterVec // by mode
 	losses   *prometheus.CounterVec // by reason
@@ -36,7 +36,7 @@ type totals struct {
 	gauges []gauge
 }
 
-// gauge is read from what the node says of itself.
+// gauge is a metric that is computed from the node's statistics.
 type gauge struct {
 	desc *prometheus.Desc
 	kind prometheus.ValueType
@@ -177,7 +177,8 @@ func (m *totals) Describe(out chan<- *prometheus.Desc) {
 	out <- descBuild
 }
 
-// Collect implements prometheus.Collector. It waits for the node goroutine; once that has ended only what was kept is left.
+// Collect implements prometheus.Collector. It waits for the node goroutine. After that goroutine has
+// ended, it omits the metrics that come from the node.
 func (m *totals) Collect(out chan<- prometheus.Metric) {
 	for _, c := range m.kept() {
 		c.Collect(out)
@@ -200,7 +201,7 @@ func (m *totals) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// entry takes in what a log entry brought about.
+// entry updates the metrics with the events of an applied log entry.
 func (m *totals) entry(stamp uint64, requests []*dlmv1.Request, events []core.Event) {
 	m.batches.Observe(float64(len(requests)))
 	for i := range events {

@@ -18,7 +18,7 @@ const (
 	fetchPause = 10 * time.Second
 	// firstRetry doubles after each failed fetch, up to fetchPause.
 	firstRetry = time.Second
-	// maxQuestions bounds each list of questions, which anybody can make up.
+	// maxQuestions bounds each list of questions, because any client can forge them.
 	maxQuestions = 64
 )
 
@@ -27,9 +27,9 @@ type keySet struct {
 	issuer   string // as in the claim iss
 	keys     []key
 	unusable []unusableKey
-	// asked has what was known before the fetch began, newest first. If the set lacks one of these,
-	// that is not because it is too old. Anybody can add to this list, so it decides only whether a
-	// refusal is temporary.
+	// asked has the questions that were recorded before the fetch began, newest first. If the set lacks
+	// one of these, that is not because it is too old. Anybody can add to this list, so it decides only
+	// whether a refusal is temporary.
 	asked []question
 }
 

@@ -53,7 +53,7 @@ type Verifier struct {
 	generation atomic.Uint64 // starts at 1, and grows after each new keySet
 
 	mu     sync.Mutex
-	cached map[[sha256.Size]byte]*Token // only admitted ones, so strangers cannot fill it
+	cached map[[sha256.Size]byte]*Token // only admitted ones, so unauthenticated clients cannot fill it
 }
 
 // New returns a Verifier without keys, or nil if there is no issuer.

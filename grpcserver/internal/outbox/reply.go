@@ -4,8 +4,8 @@ import dlmv1 "dlm/api/dlm/v1"
 
 // Reply is the Peer of a unary call. It takes one frame.
 type Reply struct {
-	Frame chan *dlmv1.ServerFrame // holds one
-	Err   chan error              // holds one
+	Frame chan *dlmv1.ServerFrame // capacity 1
+	Err   chan error              // capacity 1
 	Stays bool                    // the call disconnects itself, so that an undelivered grant can be canceled
 }
 

@@ -22,8 +22,8 @@ const (
 	longRound = 250 * time.Millisecond
 	// sampleEvery is the pause between rounds that only measure.
 	sampleEvery = 200 * time.Millisecond
-	// A round counts for memoryRounds times its length, which is about how long a request takes. It
-	// counts for at most maxMemory, so that a process that was paused is soon over it.
+	// Delay reports a round's length for memoryRounds times that length, which is about how long a
+	// request takes. maxMemory caps that time, so that a process recovers soon after a pause.
 	memoryRounds = 4
 	maxMemory    = 2 * time.Second
 )
@@ -38,7 +38,7 @@ type Pacer struct {
 	quota   int  // how many tickets the last one has issued
 	began   time.Time
 	ended   time.Time
-	// peak is the length of a recent round. It counts until peakUntil, because clients that are
+	// peak is the length of a recent round. Delay reports it until peakUntil, because clients that are
 	// answered together also return together, with quiet moments in between.
 	peak      time.Duration
 	peakUntil time.Time

@@ -133,7 +133,8 @@ func (s *Starter) Survey(ctx context.Context) admission.Survey {
 	return admission.NewSurvey(s.presence.Hello(), answers)
 }
 
-// newChance is what tells this start from those of a copy of the directory.
+// newChance returns a random nonzero number that distinguishes this start from those of a copy of the
+// directory.
 func newChance() uint32 {
 	var random [4]byte
 	_, _ = rand.Read(random[:]) // it never fails

@@ -46,7 +46,7 @@ type Numbers struct {
 	mu      sync.Mutex
 	epoch   uint64              // counts the calls of Forget
 	of      map[uint64]*counter // by session
-	sweepAt int                 // how many make it worth to look for old ones
+	sweepAt int                 // size of the map at which old entries are removed
 }
 
 // New returns Numbers that know no session yet.
@@ -100,7 +100,8 @@ const (
 // IsInternal reports whether n is a number for the server's own requests.
 func IsInternal(n uint64) bool { return n%2 == 1 }
 
-// next is a number that no request of the session had. books is how many answers the lock table keeps for it.
+// next returns a new sequence number for the session. books is how many answers the lock table keeps
+// for the session.
 func (t *Numbers) next(ctx context.Context, s Session) (n, books uint64, err error) {
 	return t.draw(ctx, s, true)
 }

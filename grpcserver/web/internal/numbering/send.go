@@ -7,11 +7,12 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Send makes a new request of a session, and says when.
+// Send sends a new request in a session. It also returns the clock reading from just before it sent it.
 func (t *Numbers) Send(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1.Answer, time.Duration, error) {
 	for tries := 8; ; {
 		a, sent, err := t.sendNext(ctx, s, r)
-		// The number is new here, so whatever else had it, this request was not carried out.
+		// The sequence number was new. If it is refused, another request has used it, and this one was
+		// not executed.
 		if !t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED, dlmv1.Reason_REASON_TOO_OLD) {
 			return a, sent, err
 		}
@@ -29,8 +30,8 @@ func (t *Numbers) Send(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1
 	}
 }
 
-// sendNext makes a request under the session's next number. If that is too far ahead of the lock
-// table, it lets the table catch up. The numbering must not go back instead: two equal requests
+// sendNext sends a request with the session's next sequence number. If that is too far ahead of the
+// lock table, it lets the table catch up. The numbering must not go back instead: two equal requests
 // could get the same number, and the second would get the first one's answer and have no effect.
 func (t *Numbers) sendNext(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1.Answer, time.Duration, error) {
 	epoch := t.Epoch()
@@ -41,7 +42,7 @@ func (t *Numbers) sendNext(ctx context.Context, s Session, r *dlmv1.Request) (*d
 	if r.GetKeepAlive() != nil { // see Renew
 		r.Watermark = n - min(n-1, books)
 	}
-	var known, advancedFrom uint64 // the table's next number: when last asked, and last advanced
+	var known, advancedFrom uint64 // the table's next number at the last query and at the last advance
 	for {
 		a, sent, refusal := t.SendAs(ctx, s, r, n)
 		if !t.because(refusal, dlmv1.Reason_REASON_WINDOW_FULL) {
@@ -80,7 +81,8 @@ func (t *Numbers) advance(ctx context.Context, s Session, n uint64) error {
 	return err
 }
 
-// SendAs makes a request under a number, and says when.
+// SendAs sends a request with sequence number n. It also returns the clock reading from just before it
+// sent it.
 func (t *Numbers) SendAs(ctx context.Context, s Session, r *dlmv1.Request, n uint64) (*dlmv1.Answer, time.Duration, error) {
 	r.Session, r.Instance, r.Sequence = s.ID, s.Instance, n
 	began := t.Clock()
@@ -103,10 +105,12 @@ func (t *Numbers) SendOnce(ctx context.Context, s Session, r *dlmv1.Request, n u
 	return a, err
 }
 
-// Renew renews a session, and says until when it lasts and which of its locks are lost.
+// Renew sends a keep-alive, and returns when it was sent. The answer has the session's deadline and its
+// lost locks.
 //
-// Its request has a watermark, so that a lock that was revoked does not keep the deadline in the answer from moving on (see Answer in the
-// .proto file). That is right here: each caller is told of one lock, or of all that are lost.
+// The request has a watermark, so that a revoked lock does not hold back the deadline in the answer
+// (see Answer in the .proto file). That is safe here, because each caller is told either about its one
+// lock or about all lost locks.
 func (t *Numbers) Renew(ctx context.Context, s Session) (time.Duration, *dlmv1.Answer, error) {
 	a, sent, err := t.Send(ctx, s, keepAliveRequest())
 	return sent, a, err
