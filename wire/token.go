@@ -12,7 +12,7 @@ import (
 // followed by a message of kind 3 that contains the token, and then by ordinary messages.
 const TokenPreface = "DLM\x04\r\n\r\n"
 
-// kindToken is known only there.
+// kindToken is valid only directly after TokenPreface.
 const kindToken = 3
 
 // TokenPrefix is the prefix of every access token. A credential without it is a JWT, or is meant
