@@ -13,26 +13,28 @@ import (
 	"unicode/utf8"
 )
 
-// protocol names bare connections in the handshake: so nobody can lead a client of one protocol to a server of another that has the same
-// certificate.
+// protocol is the ALPN name of the raw TCP transport. It prevents cross-protocol attacks, which
+// redirect a client to a server of another protocol that has the same certificate.
 const protocol = "dlm"
 
-// PeerHint is offered as a further protocol by a member that opens a link to another, and is never
-// chosen. It proves nothing: it only lets the handshake go ahead of those of clients.
+// PeerHint is an extra ALPN protocol that a member offers when it dials another member. It is never
+// selected, and proves nothing. It only gives the handshake priority over those of clients.
 const PeerHint = "dlm-peer"
 
-// protocols are all that a server speaks, the first that a client knows too is taken. Who speaks HTTP/1 may speak HTTP/2 as well, which here
-// is gRPC's alone.
+// protocols lists the server's ALPN protocols in order of preference. HTTP/1.1 precedes h2, because
+// HTTP clients may offer both, and the server uses HTTP/2 only for gRPC.
 var protocols = []string{protocol, "http/1.1", "h2"}
 
-// base is what all of our connections have in common. Session tickets are left out: connections live long, and who comes again with a
-// ticket would be judged by the certificate of the last time. Records are large from the start, because each is a system call.
+// base returns the TLS settings that all connections share. Session tickets are disabled: connections
+// are long-lived, and a resumed session would be authenticated by the certificate of the earlier one.
+// Records have their full size from the start, because each costs a system call.
 func base() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true}
 }
 
-// ServerConfig takes every certificate, and none: Client judges it afterwards, and whoever is refused is told why in words, for which the
-// handshake has no room.
+// ServerConfig accepts any client certificate, or none, in the handshake. The caller must verify it
+// afterwards with [Set.Client]. That lets the server tell a rejected client the reason, which a TLS
+// alert cannot carry.
 func (s *Set) ServerConfig() *tls.Config {
 	c := base()
 	c.Certificates = []tls.Certificate{*s.Own}
@@ -41,7 +43,8 @@ func (s *Set) ServerConfig() *tls.Config {
 	return c
 }
 
-// ClientConfig is for a connection to a server that has a certificate for host. For a bare connection.
+// ClientConfig returns the settings for a raw TCP connection to a server whose certificate is valid for
+// host.
 func (s *Set) ClientConfig(host string) *tls.Config {
 	c := base()
 	c.RootCAs, c.ServerName = s.Roots, host
@@ -50,7 +53,8 @@ func (s *Set) ClientConfig(host string) *tls.Config {
 	return c
 }
 
-// present shows our certificate whatever the server's authorities are: if it is the wrong one the server can say so.
+// present returns our certificate even if the server does not list its CA, so that the server can say
+// what is wrong with it.
 func (s *Set) present(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	if s.Own == nil {
 		return &tls.Certificate{}, nil
@@ -58,20 +62,22 @@ func (s *Set) present(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	return s.Own, nil
 }
 
-// MemberConfig is for a connection to another member. Nothing is judged in its handshake: who calls has to ask Member, or has another proof.
+// MemberConfig returns the settings for a connection to another member. The handshake verifies nothing.
+// The caller must call [Set.Member], or authenticate the member in another way.
 func (s *Set) MemberConfig() *tls.Config {
 	c := s.ClientConfig("")
 	c.InsecureSkipVerify = true
 	return c
 }
 
-// Errors of Client and Member, beside those about one certificate.
+// Errors of Client and Member, in addition to those that describe an invalid certificate.
 var (
 	ErrNone = errors.New("the client presented no certificate")
 	errName = errors.New("the certificate has no identity: it needs a common name, or a URI or DNS subject alternative name")
 )
 
-// Client says whose certificate is at the other end of a connection. The error is for who has it.
+// Client verifies a connection's client certificate, and returns its name. The error is worded for that
+// client.
 func (s *Set) Client(state tls.ConnectionState, now time.Time) (name string, err error) {
 	name, _, err = s.judge(state, now, x509.ExtKeyUsageClientAuth)
 	return name, err

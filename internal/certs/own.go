@@ -22,8 +22,8 @@ func (f Files) nameOf(err error) string {
 	return f.Cert
 }
 
-// Usable returns why every peer would refuse our certificate for a use at a time, or we every
-// peer's. It does not require a path to our own CAs, because peers may trust others.
+// Usable returns an error if every peer would refuse our certificate for the given use and time, or if
+// none of our CAs is valid. It does not require a path to our own CAs, because peers may trust others.
 func (s *Set) Usable(use x509.ExtKeyUsage, now time.Time) error {
 	chain := s.Chain(now)
 	for i, c := range chain {
@@ -83,8 +83,8 @@ func Expiry(all []*x509.Certificate) time.Time {
 	return slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }
 
-// Left is how long a certificate is still good for, and whether that is little: two weeks, or a
-// quarter of its lifetime.
+// Left returns how long a certificate remains valid. little is true if that is below both two weeks and
+// a quarter of its lifetime.
 func Left(c *x509.Certificate, now time.Time) (left time.Duration, little bool) {
 	left = c.NotAfter.Sub(now)
 	return left, left < min(14*24*time.Hour, c.NotAfter.Sub(c.NotBefore)/4)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// lookEvery bounds how often a Store looks whether files have changed.
+// lookEvery is the shortest interval between a Store's checks for changed files.
 const lookEvery = time.Second
 
 // Store has what the files hold now. It checks them for changes when it is asked, so replacing the
@@ -31,8 +31,9 @@ type Store struct {
 	set     *Set
 }
 
-// Open reads a client's files. Later, tell hears of each reload: nil, or why the previous files are
-// still used. It hears of a failure once, however often that is retried. It may be nil.
+// Open reads a client's files. tell, which may be nil, is called after each reload: with nil, or with
+// the reason why the previous files are still in use. A failure is reported once, however often it is
+// retried.
 func Open(f Files, tell func(error)) (*Store, error) {
 	return open(f, x509.ExtKeyUsageClientAuth, func(_ *Set, err error) {
 		if tell != nil {
@@ -60,7 +61,8 @@ func open(f Files, use x509.ExtKeyUsage, tell func(*Set, error)) (*Store, error)
 	return s, err
 }
 
-// Now is what the files hold.
+// Now returns the current set. It first reloads the files if they have changed, at most once in
+// lookEvery.
 func (s *Store) Now() *Set {
 	s.mu.Lock()
 	defer s.mu.Unlock()

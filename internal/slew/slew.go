@@ -12,15 +12,16 @@ package slew
 
 import "time"
 
-// Least is the least that a slewed clock counts while d passes: 7/8 of it. The kernel lets a daemon set the rate by 10 %; chrony slews
-// by up to 83,333 ppm, systemd-timesyncd by 50,000.
+// Least returns the minimum by which a slewed clock advances during d, which is 7/8 of d. The kernel
+// lets a daemon change the rate by 10 %. chrony slews by up to 83,333 ppm, and systemd-timesyncd by
+// 50,000.
 func Least(d time.Duration) time.Duration { return d - d/8 }
 
-// short is a wait that a slewed clock prolongs by no more than timers are late anyway.
+// short is a wait for which the effect of slewing is smaller than the usual lateness of timers.
 const short = time.Millisecond
 
-// Nap is how long to sleep when something is due in d: not past it, even if the timer's clock is slow. What is due or past needs no
-// sleep.
+// Nap returns how long to sleep for a deadline that is d away. The sleep does not overshoot, even if
+// the timer's clock is slow. Nap returns 0 if d is not positive.
 func Nap(d time.Duration) time.Duration {
 	if d <= short {
 		return max(d, 0)

@@ -8,16 +8,18 @@ import (
 	"dlm/internal/slew"
 )
 
-// Awake is how long the machine has been awake, since any origin.
+// Awake returns the time since an arbitrary origin, excluding any time that the machine was suspended.
 func Awake() time.Duration { return system{}.awake() }
 
-// Now counts sleep too, and never too little.
+// Now is like Awake, but includes time in suspend. It may overestimate that time, but never
+// underestimates it.
 func Now() time.Duration { return machine().now() }
 
-// Boottime is the reading of CLOCK_BOOTTIME, or of this system's equivalent, at which Now surely
-// does not show more than at, however the two part until then. The nearer it is the less is taken off.
+// Boottime converts the deadline at from Now's clock to CLOCK_BOOTTIME, or this system's equivalent.
+// The result is reached no later than at, however the two clocks drift. The safety margin shrinks as
+// the deadline approaches.
 func Boottime(at time.Duration) time.Duration {
-	boot := system{}.boottime() // first: what passes in between makes the result smaller
+	boot := system{}.boottime() // read first, so that a delay makes the result earlier
 	left := at - Now()
 	if left > 0 {
 		left = slew.Least(left)
@@ -25,10 +27,11 @@ func Boottime(at time.Duration) time.Duration {
 	return boot + left
 }
 
-// Shared is at as another process of this machine can take it, with Own. Each counts 3 s for the sleeps that it saw itself.
+// Shared converts a time of Now for another process on this machine, which converts it back with Own.
+// The clocks of two processes differ, because each adds 3 s for every suspend that it observed.
 func Shared(at time.Duration) time.Duration { return at - machine().spared() }
 
-// Own is the time of Now that another process has made Shared.
+// Own converts another process's result of Shared to a time of Now.
 func Own(shared time.Duration) time.Duration { return shared + machine().spared() }
 
 var machine = sync.OnceValue(func() *clock { return newClock(system{}) })
@@ -36,27 +39,28 @@ var machine = sync.OnceValue(func() *clock { return newClock(system{}) })
 // sources are the kernel's clocks.
 type sources interface {
 	awake() time.Duration
-	// offset is the time of day less the monotonic clock. It changes when the machine has slept, and when somebody sets the time of day.
+	// offset returns the wall clock minus the monotonic clock. It changes after a suspend, and when the
+	// wall clock is set.
 	offset() int64
 	monotonic() time.Duration
 	boottime() time.Duration
 }
 
-// spare is what a sleep may have lasted longer than the kernel says.
+// spare is how much longer a suspend may have lasted than the kernel reports.
 const spare = 3 * time.Second
 
-// jitter is what an offset may be off, as its two clocks are read one after the other.
+// jitter is the tolerated error of offset, whose two clocks are not read at the same instant.
 const jitter = int64(10 * time.Microsecond)
 
 type clock struct {
 	sources
 
 	mu     sync.Mutex
-	slept  time.Duration // no less than what all sleeps lasted, as the kernel says
-	sleeps time.Duration // that were seen
+	slept  time.Duration // upper bound of the total time in suspend, according to the kernel
+	sleeps time.Duration // number of suspends observed
 
 	asleep atomic.Int64 // slept + spare * sleeps
-	seen   atomic.Int64 // the offset with which that was true
+	seen   atomic.Int64 // the offset when asleep was last checked
 }
 
 func newClock(s sources) *clock {
@@ -69,7 +73,7 @@ func newClock(s sources) *clock {
 }
 
 func (c *clock) now() time.Duration {
-	// The offset is read last: what is returned counts every sleep that was over when this began.
+	// Read the offset last, so that the result includes every suspend that ended before this call.
 	awake := c.awake()
 	if o := c.offset(); o-c.seen.Load() > jitter || c.seen.Load()-o > jitter {
 		c.look(o)
@@ -77,7 +81,7 @@ func (c *clock) now() time.Duration {
 	return awake + time.Duration(c.asleep.Load())
 }
 
-// look finds out why the offset is another one.
+// look handles a change of the offset. If a suspend caused it, look adds that to asleep.
 func (c *clock) look(offset int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,11 +90,11 @@ func (c *clock) look(offset int64) {
 		c.sleeps++
 		c.asleep.Store(int64(c.slept + spare*c.sleeps))
 	}
-	c.seen.Store(offset) // last: who sees it finds the sleep counted
+	c.seen.Store(offset) // last, so that a reader that sees the offset also sees the new asleep
 }
 
-// sleep bounds what all sleeps have lasted. The process may lose the processor between two readings: then it tries again, and is
-// content with less each time.
+// sleep returns bounds for the total time in suspend. If the process is preempted between the readings,
+// it retries with twice the tolerance.
 func (c *clock) sleep() (least, most time.Duration) {
 	for width := 20 * time.Microsecond; ; width *= 2 {
 		before := c.monotonic()
@@ -103,7 +107,7 @@ func (c *clock) sleep() (least, most time.Duration) {
 }
 
 func (c *clock) spared() time.Duration {
-	c.now() // so that the sleep which has just ended counts
+	c.now() // account for a suspend that has just ended
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return spare * c.sleeps

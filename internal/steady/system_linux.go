@@ -10,7 +10,7 @@ import (
 // rounding is how much boottime minus monotonic can vary without a suspend.
 const rounding = 0
 
-// system is this machine.
+// system reads the kernel's clocks.
 type system struct{}
 
 var origin = time.Now()
@@ -24,12 +24,13 @@ func (system) offset() int64 {
 	return now.UnixNano() - int64(now.Sub(origin))
 }
 
-// read reads a clock of the kernel. Go's scheduler is not told of the call, because it never blocks: to be told of one after a pause
-// wakes its monitor thread, which costs more than the call.
+// read reads a kernel clock. The call never blocks, so it bypasses Go's scheduler. After an idle
+// period, an ordinary system call would wake the scheduler's monitor thread, which costs more than the
+// call.
 func read(id int32) time.Duration {
 	var ts unix.Timespec
 	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, uintptr(id), uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
-		// Linux has had them all since 2.6.39; without a clock no lease can be judged.
+		// Linux has had all these clocks since 2.6.39. Without a clock, leases cannot be checked.
 		panic("steady: clock_gettime: " + err.Error())
 	}
 	return time.Duration(ts.Nano())
