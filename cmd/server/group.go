@@ -13,10 +13,10 @@ import (
 	"dlm/internal/textfile"
 )
 
-// longestName fits a table.
+// longestName limits --name to a length that fits in a table.
 const longestName = 64
 
-// group checks and takes the flags that are about other members.
+// group validates and applies the flags that concern other members.
 func (s settings) group(o *grpcserver.Options) error {
 	for _, address := range s.join {
 		if err := checkAddress("--join", address); err != nil {
@@ -57,7 +57,7 @@ func (s settings) group(o *grpcserver.Options) error {
 	if err != nil {
 		return fmt.Errorf("%w: --peer-secret: %w", errUsage, err)
 	}
-	// Editors end files with an empty line, and other systems' do that in another way.
+	// Ignore trailing line ends, which editors add and which differ between systems.
 	if secret = bytes.TrimSpace(secret); len(secret) < peersecret.MinSize {
 		return fmt.Errorf("%w: --peer-secret: %s has %d bytes, at least %d are needed: generate a secret with 'openssl rand -hex 32 > FILE'", errUsage, s.peerSecret, len(secret), peersecret.MinSize)
 	}

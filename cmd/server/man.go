@@ -11,8 +11,8 @@ import (
 	"dlm/cmd/internal/origin"
 )
 
-// Built with the tag man, this is no server: it writes its man page into the directory that it is given, under the name that the program
-// has where it is installed.
+// With the build tag man, the program does not serve. It writes its man pages, under its installed
+// name, to the directory in its first argument.
 func init() {
 	version = origin.Version(version)
 	program = "dlm-server"

@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// manager is the socket of a service manager that wants to know when the server serves (systemd's Type=notify); empty for none.
+// manager is the notification socket of a service manager (systemd's Type=notify), or "" if there is
+// none.
 type manager string
 
-// tell sends variables of the protocol, one a line.
+// tell sends state, which holds one sd_notify variable per line.
 func (m manager) tell(logger *slog.Logger, state string) {
 	if m == "" {
 		return
@@ -24,7 +25,8 @@ func (m manager) tell(logger *slog.Logger, state string) {
 	}
 }
 
-// waitingStatus is one line, because the manager would take a second one for another variable.
+// waitingStatus formats why as a single line, because the manager would parse a second line as another
+// variable.
 func waitingStatus(why error) string {
 	return "STATUS=waiting for a cluster: " + errorText(strings.ReplaceAll(why.Error(), "\n", "; "))
 }

@@ -10,12 +10,13 @@ import (
 	"strings"
 )
 
-// heapShare is the part of the allowed memory, in percent, that the collector works harder to stay below. The rest is for what it does
-// not count.
+// heapShare is the garbage collector's soft limit, in percent of the allowed memory. The rest is for
+// memory that the collector does not count.
 const heapShare = 90
 
-// boundMemory tells the collector what the process's control group allows: it would let the heap double, and the system would kill the
-// server for it, again and again at each start. GOMEMLIMIT wins.
+// boundMemory sets the garbage collector's memory limit from the cgroup limit, unless GOMEMLIMIT is
+// set. Otherwise the collector would let the heap double, and the kernel would kill the server after
+// every start.
 func boundMemory(env environment, logger *slog.Logger) {
 	if env["GOMEMLIMIT"] != "" {
 		return
@@ -26,7 +27,8 @@ func boundMemory(env environment, logger *slog.Logger) {
 	}
 }
 
-// allowedMemory is the lowest limit of the process's control group and of those above it, in bytes. root is "/", but for tests.
+// allowedMemory returns the lowest memory limit, in bytes, of the process's cgroup and its ancestors.
+// root is "/" except in tests.
 func allowedMemory(root string) int64 {
 	const mount = "sys/fs/cgroup"
 	groups, err := os.ReadFile(path.Join(root, "proc/self/cgroup"))
@@ -49,7 +51,7 @@ func allowedMemory(root string) int64 {
 			continue
 		}
 		for group := path.Join("/", part[2]); ; group = path.Dir(group) {
-			// "max", and groups that cannot be seen from within a container, have no number.
+			// Skip "max", and cgroups that are not visible from within a container.
 			text, _ := os.ReadFile(path.Join(top, group, file))
 			if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && n > 0 {
 				least = min(least, n)
@@ -59,7 +61,7 @@ func allowedMemory(root string) int64 {
 			}
 		}
 	}
-	if least > 1<<60 { // how the first version says that there is none
+	if least > 1<<60 { // cgroup v1 reports "no limit" as a huge number
 		return math.MaxInt64
 	}
 	return least

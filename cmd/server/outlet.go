@@ -9,25 +9,26 @@ import (
 	"dlm/cmd/internal/redact"
 )
 
-// outlet carries lines to standard error without ever having their writer wait. Whoever reads there may hang (a full pipe, a terminal
-// that is stopped) or be gone (a log shipper that restarts), and a lock manager that waits for it renews no lease. What does not fit is
-// dropped, and counted: the next line that gets through says how many there were.
+// outlet writes lines to standard error without ever blocking the caller. The reader of standard error
+// may hang (a full pipe, a paused terminal) or go away (a restarting log shipper), and a server that
+// waited for it would renew no lease. Lines that do not fit in the buffer are dropped. Their number is
+// reported before the next line that is written.
 type outlet struct {
 	to   io.Writer
 	done chan struct{} // closed when the goroutine has ended
 
 	mu     sync.Mutex
-	work   sync.Cond // there are lines, or the end has come
-	lines  []byte    // that wait
+	work   sync.Cond // signaled when lines arrive or ended is set
+	lines  []byte    // buffered, not yet written
 	lost   int       // lines that were dropped or could not be written
 	ended  bool
-	report func(to io.Writer, lost int) // writes the line about lost ones
+	report func(to io.Writer, lost int) // writes the line that reports dropped lines
 }
 
-// outletBytes is how much may wait.
+// outletBytes is the size limit of the buffer.
 const outletBytes = 1 << 20
 
-// newOutlet begins to carry; end ends it.
+// newOutlet starts the goroutine that writes the lines. Call end to stop it.
 func newOutlet(to io.Writer) *outlet {
 	o := &outlet{to: to, done: make(chan struct{}), report: func(io.Writer, int) {}}
 	o.work.L = &o.mu
@@ -50,7 +51,7 @@ func (o *outlet) Write(p []byte) (int, error) {
 
 var newline = []byte("\n")
 
-// sayLost sets how lost lines are told of.
+// sayLost sets the function that reports dropped lines.
 func (o *outlet) sayLost(report func(to io.Writer, lost int)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -82,7 +83,7 @@ func (o *outlet) carry() {
 			continue
 		}
 		if n >= told.Len() {
-			lost = 0 // that is known
+			lost = 0 // the report of the dropped lines was written
 		}
 		rest := lines[max(n-told.Len(), 0):]
 		o.mu.Lock()
