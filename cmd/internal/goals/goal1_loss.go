@@ -32,10 +32,10 @@ func runLoss(ctx context.Context, e *env, r *rig.Report) {
 
 type lossGoal struct{ *env }
 
-// lossyTTL is long enough that no session ends while everything is slow: that is goal 3's subject.
+// lossyTTL is long enough that no session expires while the network is slow. Goal 3 tests expiry.
 const lossyTTL = 2 * time.Minute
 
-// lossy drops these shares, in percent, of all requests and answers.
+// lossy returns a scenario that drops up percent of the requests and down percent of the answers.
 func (g lossGoal) lossy(up, down int) func(context.Context, *rig.Scenario) error {
 	return func(ctx context.Context, s *rig.Scenario) error {
 		tap := rig.NewTap()
@@ -56,7 +56,7 @@ func (g lossGoal) lossy(up, down int) func(context.Context, *rig.Scenario) error
 		defer c.Close()
 		l := &load{ledger: rig.NewLedger(), prefix: fmt.Sprintf("%s-loss-%d-%d", g.id, up, down), workers: 8, rounds: 6, appends: 3, locks: 8}
 		if down == 0 {
-			l.locks = 4 // a grant to somebody who waited is asked for again more rarely, so only this one has queues
+			l.locks = 4 // contend only if no answer is lost: queued acquires are retried less often
 		}
 		err = l.run(ctx, c, lossyTTL)
 		st := tap.Stats()
@@ -74,7 +74,7 @@ func (g lossGoal) lossy(up, down int) func(context.Context, *rig.Scenario) error
 	}
 }
 
-// missing is an error if any of the injections of a scenario did not happen.
+// missing returns an error if any argument is true. Each says that a fault was never injected.
 func missing(none ...bool) error {
 	for _, n := range none {
 		if n {
@@ -85,14 +85,16 @@ func missing(none ...bool) error {
 }
 
 const (
-	backoffAsked = 48 // requests that are watched, so that medians say something: each pause is drawn at random
-	backoffLost  = 6  // attempts of each that are lost
-	backoffTries = 12 // measurements: a machine that stalls spoils one
-	// backoffEvery is the time from one acquire to the next: a stall of the machine meets a few of them, each in another attempt.
+	backoffAsked = 48 // acquires measured; the pauses are random, so the median needs many
+	backoffLost  = 6  // attempts dropped for each acquire
+	backoffTries = 12 // measurements to try, because a stall of the machine spoils one
+	// backoffEvery is the interval between acquires. A stall of the machine then affects only a few of
+	// them, each at a different attempt.
 	backoffEvery = 30 * time.Millisecond
 )
 
-// backoff loses the first attempts of many acquires, while answers to other requests keep the connection alive.
+// backoff drops the first attempts of many acquires, while answers to other requests keep the
+// connection alive.
 func (g lossGoal) backoff(ctx context.Context, s *rig.Scenario) error {
 	for range backoffTries {
 		pauses, lost, err := g.measureBackoff(ctx, g.name("backoff"))
@@ -101,7 +103,7 @@ func (g lossGoal) backoff(ctx context.Context, s *rig.Scenario) error {
 		}
 		s.Inject(lost, "dropped the first %d attempts of each of %d acquires (%d requests)", backoffLost, backoffAsked, lost)
 		if lost == 0 {
-			return nil // the scenario fails for that
+			return nil // the scenario fails because nothing was injected
 		}
 		s.See("median interval between attempts: %s", joinDurations(pauses))
 		if growing(pauses) {
@@ -169,8 +171,8 @@ func (g lossGoal) measureBackoff(ctx context.Context, prefix string) (pauses []t
 	return medianPauses(tap.Records()), tap.Stats().LostRequests, session.Close(ctx)
 }
 
-// keepTalking asks for something small all the time, until stop: a connection on which nothing comes is given up, and a new
-// one has everything sent at once.
+// keepTalking requests the status continuously until stop is called. Otherwise the client would abandon
+// the silent connection, and resend all requests at once on a new one.
 func keepTalking(ctx context.Context, c *client.Client) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var one sync.WaitGroup
@@ -183,7 +185,8 @@ func keepTalking(ctx context.Context, c *client.Client) (stop func()) {
 	return func() { cancel(); one.Wait() }
 }
 
-// medianPauses is the median time between the n-th and the next attempt at acquires, over those on one connection.
+// medianPauses returns, for each n, the median time between attempts n and n+1 of the acquires. It
+// ignores pairs of attempts that used different connections.
 func medianPauses(records []rig.Record) []time.Duration {
 	var all [backoffLost][]time.Duration
 	for _, r := range records {
@@ -196,7 +199,7 @@ func medianPauses(records []rig.Record) []time.Duration {
 	var medians []time.Duration
 	for _, pauses := range all {
 		if len(pauses) < backoffAsked/2 {
-			break // the machine stalled, the connection was given up
+			break // the machine stalled, and the client reconnected
 		}
 		slices.Sort(pauses)
 		medians = append(medians, pauses[len(pauses)/2])
@@ -206,7 +209,7 @@ func medianPauses(records []rig.Record) []time.Duration {
 
 const cutsMade = 24
 
-// cuts ends connections inside frames, in both directions in turn.
+// cuts closes connections in the middle of a frame, alternating between the two directions.
 func (g lossGoal) cuts(ctx context.Context, s *rig.Scenario) error {
 	return g.proxied(ctx, s, "cut", func(ctx context.Context, p *rig.Proxy) {
 		cut := func() int { st := p.Stats(); return st.CutInFrame[rig.Up] + st.CutInFrame[rig.Down] }
@@ -226,7 +229,8 @@ func (g lossGoal) cuts(ctx context.Context, s *rig.Scenario) error {
 	})
 }
 
-// silence holds bytes back: towards the server, from it, both, and then loses what was held.
+// silence blocks traffic to the server, then from it, then both ways, and finally drops the blocked
+// data.
 func (g lossGoal) silence(ctx context.Context, s *rig.Scenario) error {
 	const long = 1500 * time.Millisecond
 	var lost int
@@ -249,7 +253,7 @@ func (g lossGoal) silence(ctx context.Context, s *rig.Scenario) error {
 	})
 }
 
-// proxied runs a load through a proxy until disturb has done what it wants to the proxy.
+// proxied runs a load through a proxy until disturb returns. tell then reports the injected faults.
 func (g lossGoal) proxied(ctx context.Context, s *rig.Scenario, name string, disturb func(context.Context, *rig.Proxy), tell func(*rig.Proxy) error) error {
 	p, err := rig.NewProxy(g.addr)
 	if err != nil {

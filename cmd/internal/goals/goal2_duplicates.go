@@ -31,7 +31,8 @@ func runDuplicates(ctx context.Context, e *env, r *rig.Report) {
 
 type duplicatesGoal struct{ *env }
 
-// atOnce repeats within the stream, and in calls beside it, so that several callers wait for one result.
+// atOnce duplicates each request on the stream and in concurrent unary calls, so that several callers
+// wait for one result.
 func (g duplicatesGoal) atOnce(ctx context.Context, s *rig.Scenario) error {
 	raw, err := rig.NewRaw(g.addr)
 	if err != nil {
@@ -50,7 +51,7 @@ func (g duplicatesGoal) atOnce(ctx context.Context, s *rig.Scenario) error {
 		failed = errors.Join(failed, err)
 	}
 	return g.loaded(ctx, s, "once", func(r *dlmv1.Request) rig.Fate {
-		if r.GetSequence() != 0 { // an open or an attach beside the stream would take the session's notices along
+		if r.GetSequence() != 0 { // a unary open or attach would divert the session's notices from the stream
 			beside.Go(func() { ask(r) })
 			beside.Go(func() { ask(r) })
 		}
@@ -72,12 +73,12 @@ func (g duplicatesGoal) late(ctx context.Context, s *rig.Scenario) error {
 	return g.loaded(ctx, s, "late", func(*dlmv1.Request) rig.Fate {
 		return rig.Fate{Copies: 1, Late: []time.Duration{rand.N(50 * time.Millisecond), rand.N(500 * time.Millisecond)}}
 	}, rig.Once, func(tap *rig.Tap) ([]rig.Record, error) {
-		sleep(ctx, 600*time.Millisecond) // for the last copies
+		sleep(ctx, 600*time.Millisecond) // wait for the last duplicates
 		return tap.Records(), nil
 	})
 }
 
-// loaded lets every request of a load pass several times.
+// loaded runs a load in which up and down duplicate the requests and answers, and checks the results.
 func (g duplicatesGoal) loaded(ctx context.Context, s *rig.Scenario, name string, up func(*dlmv1.Request) rig.Fate, down rig.Fate, then func(*rig.Tap) ([]rig.Record, error)) error {
 	tap := rig.NewTap()
 	if !g.calm {
@@ -105,8 +106,8 @@ func (g duplicatesGoal) loaded(ctx context.Context, s *rig.Scenario, name string
 	return l.verify(ctx, c, s)
 }
 
-// sameAnswers: whatever was answered to a request was answered each time, word for word (G4). A copy that came when its answer
-// was no longer awaited may be told so instead; so may one that came after the session's end.
+// sameAnswers checks that all duplicates of a request got identical answers (G4). A duplicate may be
+// refused instead if the client no longer awaited its answer, or if the session had ended.
 func sameAnswers(s *rig.Scenario, records []rig.Record) error {
 	repeated, same, tooLate, anew, empty := 0, 0, 0, 0, 0
 	for _, r := range records {
@@ -123,9 +124,9 @@ func sameAnswers(s *rig.Scenario, records []rig.Record) error {
 			case forgotten(a):
 				tooLate++
 			case r.Request.GetAcquire() != nil && a.GetReason() == result.GetReason() && a.GetToken() == result.GetToken():
-				anew++ // no longer awaited, but still held: the same grant, as it stands now
+				anew++ // the answer is no longer stored, but the lock is still held: the same grant, updated
 			case r.Request.GetOpen() != nil && a.GetSession() > result.GetSession():
-				empty++ // the session that it had opened was closed before: an empty one, which nobody renews, is begun
+				empty++ // the first session was already closed, so the duplicate opened an empty one
 			default:
 				return fmt.Errorf("request %s got different responses: first %v, then %v", r.ID, result, a)
 			}
@@ -159,7 +160,7 @@ func forgotten(a *dlmv1.Answer) bool {
 
 const answersLost = 10
 
-// cutOff holds back answers until their connection is cut.
+// cutOff blocks answers, and then closes their connection.
 func (g duplicatesGoal) cutOff(ctx context.Context, s *rig.Scenario) error {
 	p, err := rig.NewProxy(g.addr)
 	if err != nil {

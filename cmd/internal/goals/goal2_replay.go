@@ -15,8 +15,9 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// replayer is a session whose answers the service has to keep, because an early request of it is still unanswered: an
-// acquire that waits. So each later request can be sent again at any time and must be answered as it was.
+// replayer is a session whose answers the service must keep, because one of its early requests, a
+// queued acquire, is still unanswered. So any later request can be replayed at any time, and must get
+// its original answer.
 type replayer struct {
 	duplicatesGoal
 	tap      *rig.Tap
@@ -62,7 +63,7 @@ func (r *replayer) open(ctx context.Context) (err error) {
 	return r.queued(ctx)
 }
 
-// queued returns when the acquire waits, and makes sure that it waits once.
+// queued waits until the acquire is in the queue, and checks that it is there only once.
 func (r *replayer) queued(ctx context.Context) error {
 	for {
 		info, err := r.c.GetLock(ctx, r.pinned.Name())
@@ -120,7 +121,7 @@ func (g duplicatesGoal) replayed(ctx context.Context, s *rig.Scenario) error {
 	if err := r.reused(ctx, s); err != nil {
 		return err
 	}
-	// From here on nothing is awaited any more.
+	// Let the queued acquire finish. The service may then discard the stored answers.
 	if err := errors.Join(r.pinned.Unlock(ctx), <-r.waiting, r.l.round(ctx, r.s, name+"-b", "worker")); err != nil {
 		return err
 	}
@@ -137,7 +138,7 @@ func (g duplicatesGoal) replayed(ctx context.Context, s *rig.Scenario) error {
 	return r.unchanged(ctx, s, moved)
 }
 
-// verdict says whether an answer to a repeated request is right.
+// verdict returns an error if the answer to a replayed request is wrong.
 type verdict func(r rig.Record, a *dlmv1.Answer) error
 
 func sameAgain(r rig.Record, a *dlmv1.Answer) error {
@@ -162,7 +163,7 @@ func only(r rig.Record, a *dlmv1.Answer, want dlmv1.Reason) error {
 
 const replays = 3
 
-// again sends every request of the load several times, past the library, in any order.
+// again replays every request of the load several times, in random order, bypassing the client library.
 func (r *replayer) again(ctx context.Context, s *rig.Scenario, when string, right verdict) error {
 	var all []rig.Record
 	for range replays {
@@ -182,14 +183,14 @@ func (r *replayer) again(ctx context.Context, s *rig.Scenario, when string, righ
 	return nil
 }
 
-// requests are those of the session with an answer; so not the acquire that waits, nor the open.
+// requests returns the session's answered requests. That excludes the queued acquire and the open.
 func (r *replayer) requests() []rig.Record {
 	return slices.DeleteFunc(r.tap.Records(), func(rec rig.Record) bool {
 		return rec.Request.GetSession() != r.s.ID() || rec.Request.GetSequence() == 0 || len(rec.Answers) == 0
 	})
 }
 
-// reused sends another request under the identity of one that was answered.
+// reused sends a different request with the sequence number of one that was already answered.
 func (r *replayer) reused(ctx context.Context, s *rig.Scenario) error {
 	q := proto.CloneOf(r.done[len(r.done)-1].Request)
 	q.Op = &dlmv1.Request_Append{Append: &dlmv1.Append{File: r.l.prefix + "-0", Lock: r.l.prefix + "-0", Token: 1, Data: []byte("another\n")}}
@@ -205,7 +206,7 @@ func (r *replayer) reused(ctx context.Context, s *rig.Scenario) error {
 	return nil
 }
 
-// unchanged: the copies had no effect.
+// unchanged checks that the duplicates had no effect.
 func (r *replayer) unchanged(ctx context.Context, s *rig.Scenario, moved *client.Lock) error {
 	current, info, err := r.c.CheckToken(ctx, moved.Name(), moved.Token())
 	if err != nil {

@@ -20,7 +20,7 @@ var Timeout = Goal{
 	},
 }
 
-// lateBy is how long after its time a lock may move on, by the promise.
+// lateBy is the promised maximum delay between an expiry and the next grant.
 const lateBy = time.Second
 
 func runTimeout(ctx context.Context, e *env, r *rig.Report) {
@@ -41,10 +41,10 @@ func runTimeout(ctx context.Context, e *env, r *rig.Report) {
 
 type timeoutGoal struct{ *env }
 
-// expiry is a way to stop renewing.
+// expiry describes one way in which a holder stops renewing.
 type expiry struct {
 	name       string
-	ttl, delay time.Duration // ttl 0: the cluster's default, which must be untouched
+	ttl, delay time.Duration // ttl 0 selects the cluster's default, which must be unmodified
 	stop       func(p *rig.Proxy) string
 }
 
@@ -60,7 +60,8 @@ func cut(p *rig.Proxy) string {
 
 const defaultTTL = 30 * time.Second
 
-// expires: the next in line gets the lock when the holder's session has ended, neither earlier nor much later.
+// expires checks that the waiter gets the lock when the holder's session expires, neither earlier nor
+// much later.
 func (g timeoutGoal) expires(x expiry) func(context.Context, *rig.Scenario) error {
 	return func(ctx context.Context, s *rig.Scenario) error {
 		probed := g.addr
@@ -105,8 +106,8 @@ func (g timeoutGoal) expiresOnce(ctx context.Context, s *rig.Scenario, w *stopwa
 	return g.judge(s, p, gr, x.delay, gr.at.Sub(p.holderTap.Began()), stopped, w.lateness())
 }
 
-// outlive returns when the holder has kept its lock for longer than its TTL, by renewing, and right after a renewal was
-// acknowledged: so nothing is under way that would lengthen its lease beyond what is known.
+// outlive waits until the holder has renewed its lock for longer than its TTL. It returns just after an
+// acknowledged renewal, so that no renewal in flight can extend the lease unnoticed.
 func (g timeoutGoal) outlive(ctx context.Context, p *pair) error {
 	ttl := p.hs.TTL()
 	sleep(ctx, ttl+ttl/4)
@@ -121,7 +122,7 @@ func (g timeoutGoal) outlive(ctx context.Context, p *pair) error {
 
 // judge compares the time of the grant with what the holder's tap has seen.
 func (g timeoutGoal) judge(s *rig.Scenario, p *pair, gr grant, delay, got, stopped, late time.Duration) error {
-	var acked, sent time.Duration // first sending of the last acknowledged renewal, and of the last one that may have arrived
+	var acked, sent time.Duration // first send of the last acknowledged renewal, and of the last one sent
 	var deadline uint64
 	for _, r := range p.holderTap.Records() {
 		if r.Request.GetAttach() != nil {
@@ -154,7 +155,7 @@ func (g timeoutGoal) judge(s *rig.Scenario, p *pair, gr grant, delay, got, stopp
 	return nil
 }
 
-// released: the lock-delay is for involuntary losses only.
+// released checks that the lock-delay applies only to involuntary losses.
 func (g timeoutGoal) released(ctx context.Context, s *rig.Scenario) error {
 	return whileAwake(ctx, s, g.addr, func(w *stopwatch) error { return g.releasedOnce(ctx, s, w) })
 }
@@ -191,7 +192,7 @@ const (
 	renewFor = 4 * renewTTL
 )
 
-// renews: a holder with a sound path keeps the lock for many TTLs.
+// renews checks that a holder with a working connection keeps its lock for many TTLs.
 func (g timeoutGoal) renews(ctx context.Context, s *rig.Scenario) error {
 	return whileAwake(ctx, s, g.addr, func(w *stopwatch) error { return g.renewsOnce(ctx, s, w) })
 }
@@ -234,7 +235,8 @@ func (g timeoutGoal) renewsOnce(ctx context.Context, s *rig.Scenario, w *stopwat
 	return nil
 }
 
-// holdLimit: a renewal starts the limit anew, then it ends the hold.
+// holdLimit checks that a renewal restarts the hold limit, and that the hold ends when the limit
+// expires.
 func (g timeoutGoal) holdLimit(ctx context.Context, s *rig.Scenario) error {
 	return whileAwake(ctx, s, g.addr, func(w *stopwatch) error { return g.holdLimitOnce(ctx, s, w) })
 }
@@ -255,7 +257,8 @@ func (g timeoutGoal) holdLimitOnce(ctx context.Context, s *rig.Scenario, w *stop
 		return ifLate(err)
 	}
 	answered := time.Now()
-	// The library gives the lock back when the limit passes by its cautious clock; that must not be what is measured.
+	// The library releases the lock shortly before the limit, by its conservative clock. Block that
+	// release, so that the server's limit is what is measured.
 	p.proxy.Silence(true, true)
 	if err := p.stillHeld(); err != nil {
 		return err

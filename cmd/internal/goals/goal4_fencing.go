@@ -28,10 +28,11 @@ type fencingGoal struct{ *env }
 
 const fencedTTL = time.Second
 
-// fencedLimit is the hold limit that passes.
+// fencedLimit is the hold limit in the scenario in which that limit expires.
 const fencedLimit = time.Second
 
-// loses: the holder's session lives on, so it may ask the service itself, by its library.
+// loses returns a scenario in which the holder loses its lock but keeps its session, so that it can
+// still send requests through the library.
 func (g fencingGoal) loses(name string, limit time.Duration, reason dlmv1.Reason, why error, lose func(context.Context, *rig.Scenario, *pair) error) func(context.Context, *rig.Scenario) error {
 	once := func(ctx context.Context, s *rig.Scenario) error {
 		p, err := g.newPair(ctx, name, nextTTL, client.HoldLimit(limit))
@@ -83,7 +84,7 @@ func (g fencingGoal) loses(name string, limit time.Duration, reason dlmv1.Reason
 }
 
 func (g fencingGoal) passLimit(ctx context.Context, s *rig.Scenario, p *pair) error {
-	// Otherwise the library gives the lock back a little before, by its cautious clock.
+	// Otherwise the library would release the lock shortly before the limit, by its conservative clock.
 	p.proxy.Silence(true, true)
 	s.Inject(1, "partitioned the holder for its hold limit of %v; its session stayed alive (TTL %v)", fencedLimit, nextTTL)
 	return p.stillHeld()
@@ -104,7 +105,7 @@ func (g fencingGoal) revoke(ctx context.Context, s *rig.Scenario, p *pair) error
 	return nil
 }
 
-// answerOf is what the service said in an error, nil if it is not the service's.
+// answerOf returns the service's answer in an error, or nil if the error did not come from the service.
 func answerOf(err error) *dlmv1.Answer {
 	var e *client.Error
 	if errors.As(err, &e) {
@@ -113,7 +114,8 @@ func answerOf(err error) *dlmv1.Answer {
 	return nil
 }
 
-// refused asks without the library, in a session that lives: an application that ignores what it was told.
+// refused checks that the server rejects the old token. It bypasses the library and uses a live
+// session, like an application that ignores the loss of its lock.
 func (g fencingGoal) refused(ctx context.Context, s *rig.Scenario, lock, file string, old, current uint64) error {
 	raw, err := rig.NewRaw(g.addr)
 	if err != nil {
@@ -139,7 +141,8 @@ func (g fencingGoal) refused(ctx context.Context, s *rig.Scenario, lock, file st
 	return err
 }
 
-// onlyNext: the file holds these bytes and no others, and the next holder still holds.
+// onlyNext checks that the file has exactly the given content, and that the next holder still holds the
+// lock.
 func (g fencingGoal) onlyNext(ctx context.Context, s *rig.Scenario, c *client.Client, lk *client.Lock, file, want string) error {
 	content, err := c.ReadFile(ctx, file)
 	if err != nil {
@@ -159,7 +162,7 @@ func (g fencingGoal) onlyNext(ctx context.Context, s *rig.Scenario, c *client.Cl
 	return nil
 }
 
-// lateAppend: the holder's append is held back by the network until its lock has moved on.
+// lateAppend delays the holder's append in the network until the lock has a new holder.
 func (g fencingGoal) lateAppend(ctx context.Context, s *rig.Scenario) error {
 	return whileAwake(ctx, s, g.addr, func(*stopwatch) error { return g.lateAppendOnce(ctx, s) })
 }
@@ -201,7 +204,8 @@ func (g fencingGoal) lateAppendOnce(ctx context.Context, s *rig.Scenario) error 
 	return g.onlyNext(ctx, s, p.next, gr.lock, file, "before\nnext\n")
 }
 
-// replayed sends the late append once more, as it was: what comes over a stream that has ended is answered to nobody.
+// replayed resends the delayed append unchanged. The answer to the original is lost, because its stream
+// has ended.
 func (g fencingGoal) replayed(ctx context.Context, s *rig.Scenario, p *pair) error {
 	raw, err := rig.NewRaw(g.addr)
 	if err != nil {

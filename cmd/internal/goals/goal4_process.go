@@ -16,8 +16,8 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// The holder of goal 4 is a process of its own, so that it can be stopped in the middle of whatever it does: the program
-// starts itself, with its task in a variable.
+// Goal 4 runs the holder in a separate process, so that SIGSTOP can pause it at any point. The program
+// starts a copy of itself, and passes the task in this environment variable.
 const childVariable = "DLM_GOAL_CHILD"
 
 type childTask struct {
@@ -25,10 +25,11 @@ type childTask struct {
 	TTL              time.Duration
 }
 
-// childReport is what the holder says: at first that it holds, then what it found when it went on.
+// childReport is a message from the holder. It sends one when it has the lock, and one after it
+// resumes.
 type childReport struct {
 	Token uint64
-	// Why the library says that the lock is lost, asked by Held before anything else was done.
+	// Why is the library's reason for the loss of the lock, read before any other call.
 	Why     string
 	Expired bool
 	// Calls are the errors of append, renew and release through the library.
@@ -36,7 +37,7 @@ type childReport struct {
 	Err   string
 }
 
-// childMain is the holder's process.
+// childMain is the main function of the holder's process.
 func childMain() int {
 	var t childTask
 	err := json.Unmarshal([]byte(os.Getenv(childVariable)), &t)
@@ -73,7 +74,7 @@ func (t childTask) hold(ctx context.Context) error {
 		return err
 	}
 	say(childReport{Token: lk.Token()})
-	// The parent stops this process somewhere in here, and nothing in here notices.
+	// The parent pauses this process during this loop, which cannot detect the pause itself.
 	for lk.Held() {
 		time.Sleep(time.Millisecond)
 	}
@@ -89,16 +90,16 @@ func (t childTask) hold(ctx context.Context) error {
 	return nil
 }
 
-// holderLives is far more than the holder's process needs.
+// holderLives is a generous time limit for the holder's process.
 const holderLives = 30 * time.Second
 
-// holder is that process, seen from the parent.
+// holder is the parent's handle on the holder's process.
 type holder struct {
 	cmd *exec.Cmd
 	out *json.Decoder
 }
 
-// startHolder: the process ends with ctx at the latest, and whoever listens to it hears that.
+// startHolder starts the holder's process. It is killed when ctx ends, and hear then returns an error.
 func startHolder(ctx context.Context, t childTask) (*holder, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -120,7 +121,7 @@ func startHolder(ctx context.Context, t childTask) (*holder, error) {
 	return h, h.cmd.Start()
 }
 
-// hear returns what the holder says next.
+// hear returns the holder's next report.
 func (h *holder) hear() (childReport, error) {
 	var r childReport
 	err := h.out.Decode(&r)
@@ -134,7 +135,7 @@ func (h *holder) hear() (childReport, error) {
 }
 
 func (h *holder) close() {
-	_ = h.cmd.Process.Kill() // wakes a stopped one too
+	_ = h.cmd.Process.Kill() // also kills a paused process
 	_ = h.cmd.Wait()
 }
 

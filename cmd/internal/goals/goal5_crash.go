@@ -23,7 +23,7 @@ var Crash = Goal{
 	check: findServer,
 }
 
-// findServer looks for the program, before anything is done.
+// findServer locates the server program before the goal starts.
 func findServer(o *options) error {
 	if o.server == "" {
 		self, err := os.Executable()
@@ -60,12 +60,12 @@ func runCrash(ctx context.Context, e *env, r *rig.Report) {
 	r.Run(ctx, rig.NewCheck("The server at "+e.addr+" works", e.stillWorks))
 }
 
-// crashGoal has a server that it kills, and what must outlive that: holders, and a queue.
+// crashGoal holds the server that it kills, and the holders and waiters that must survive that.
 type crashGoal struct {
 	*env
 	dir      string
 	running  *rig.Server
-	proxy    *rig.Proxy // the address that stays
+	proxy    *rig.Proxy // keeps one address across restarts
 	c        *client.Client
 	ledger   *rig.Ledger
 	standing standing
@@ -100,7 +100,8 @@ func (g *crashGoal) open(ctx context.Context) (err error) {
 	return g.stand(ctx)
 }
 
-// dial makes a client that is quick to try again: the point is what it finds then.
+// dial returns a client that retries quickly. The goal tests the state after a restart, not the
+// backoff.
 func (g *crashGoal) dial(opts ...client.Option) (*client.Client, error) {
 	return client.Dial(g.proxy.Addr(), append([]client.Option{client.WithAttemptTimeout(500 * time.Millisecond), client.WithBackoff(5*time.Millisecond, 50*time.Millisecond)}, opts...)...)
 }
@@ -149,7 +150,7 @@ func (g *crashGoal) close() {
 	}
 }
 
-// killed runs a load while strike kills and restarts the server, and then looks at everything.
+// killed runs a load while strike kills and restarts the server, and then checks the server's state.
 func (g *crashGoal) killed(name string, strike func(context.Context, *rig.Scenario) error) func(context.Context, *rig.Scenario) error {
 	return func(ctx context.Context, s *rig.Scenario) error {
 		tap := rig.NewTap()
@@ -166,7 +167,7 @@ func (g *crashGoal) killed(name string, strike func(context.Context, *rig.Scenar
 		go func() {
 			err := l.run(ctx, c, lossyTTL)
 			if err != nil {
-				cancel(err) // nobody waits for progress then
+				cancel(err) // stops any wait for progress
 			}
 			loaded <- err
 		}()
@@ -187,7 +188,7 @@ func (g *crashGoal) killed(name string, strike func(context.Context, *rig.Scenar
 	}
 }
 
-// intact compares everything with what was acknowledged since the beginning.
+// intact compares the server's state with everything that it has acknowledged since the beginning.
 func (g *crashGoal) intact(ctx context.Context, s *rig.Scenario) error {
 	t, err := g.ledger.Check(ctx, g.c)
 	if err != nil {
@@ -204,7 +205,7 @@ func (g *crashGoal) intact(ctx context.Context, s *rig.Scenario) error {
 	return nil
 }
 
-// restart is up, with a look at what must have survived.
+// restart starts the server, and checks that the standing holders and waiters have survived.
 func (g *crashGoal) restart(ctx context.Context) (rig.Serving, error) {
 	at, err := g.up(ctx)
 	if err != nil {
@@ -244,7 +245,7 @@ func (g *crashGoal) midLoad(ctx context.Context, s *rig.Scenario) error {
 
 func (g *crashGoal) inRecovery(ctx context.Context, s *rig.Scenario) error {
 	kills, early := 0, 0
-	took := 60 * time.Millisecond // the last start
+	took := 60 * time.Millisecond // duration of the last start
 	for n := 0; n < killsInRecovery || early == 0 && n < 10*killsInRecovery; n++ {
 		g.progress(ctx)
 		if err := g.down(); err != nil {
@@ -294,7 +295,7 @@ func (g *crashGoal) afterSnapshot(ctx context.Context, s *rig.Scenario) error {
 	return nil
 }
 
-// nextSnapshot returns when there is another snapshot than now.
+// nextSnapshot waits for a new snapshot, and returns its file name.
 func (g *crashGoal) nextSnapshot(ctx context.Context) (string, error) {
 	newest := func() (string, error) { return newestFile(g.data(), "snapshot-????????????????") }
 	old, err := newest()
@@ -336,7 +337,7 @@ func (g *crashGoal) tornTail(ctx context.Context, s *rig.Scenario) error {
 	return nil
 }
 
-// duplicates are sent again to the server that comes after the one that answered.
+// duplicates replays answered requests after the server has been killed and restarted.
 func (g *crashGoal) duplicates(ctx context.Context, s *rig.Scenario) error {
 	r, err := duplicatesGoal{&env{addr: g.proxy.Addr(), id: g.id}}.newReplayer(ctx)
 	if err != nil {
@@ -372,7 +373,7 @@ func (g *crashGoal) duplicates(ctx context.Context, s *rig.Scenario) error {
 	return r.unchanged(ctx, s, moved)
 }
 
-// stillWorks asks the server that was given.
+// stillWorks runs a small load against the server that the user named.
 func (e *env) stillWorks(ctx context.Context, s *rig.Scenario) error {
 	c, err := dial(e.addr)
 	if err != nil {

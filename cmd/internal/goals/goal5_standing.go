@@ -16,14 +16,15 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// standing is what must outlive every crash: holders, and a queue behind the first of them.
+// standing is the state that must survive every crash: some holders, and a queue for the first one's
+// lock.
 type standing struct {
 	holders []*client.Lock
 	waiters []*waiting // in the order in which they asked
 	served  chan *waiting
 }
 
-// waiting is one place in the queue, with a session of its own.
+// waiting is one waiter in the queue, with its own session.
 type waiting struct {
 	session *client.Session
 	token   uint64
@@ -35,7 +36,7 @@ const (
 	standingWaiters = 6
 )
 
-// stand sets it up, at the beginning.
+// stand creates the holders and the waiters at the start of the run.
 func (g *crashGoal) stand(ctx context.Context) error {
 	st := &g.standing
 	for i := range standingHolders {
@@ -69,7 +70,7 @@ func (g *crashGoal) stand(ctx context.Context) error {
 	return st.check(ctx, g.c)
 }
 
-// wait gets the lock some day, and gives it on.
+// wait blocks until the waiter is granted the lock, records the grant, and releases the lock.
 func (g *crashGoal) wait(ctx context.Context, w *waiting, name string) {
 	floor := g.ledger.Floor()
 	lk, err := w.session.Lock(ctx, name)
@@ -94,7 +95,7 @@ func (st *standing) queueLength(ctx context.Context, c *client.Client, n int) er
 	}
 }
 
-// check asks the libraries of the holders, and the service.
+// check verifies the holds with both the client library and the server, and the queue with the server.
 func (st *standing) check(ctx context.Context, c *client.Client) error {
 	for _, lk := range st.holders {
 		current, info, err := c.CheckToken(ctx, lk.Name(), lk.Token())
@@ -122,7 +123,7 @@ func (st *standing) check(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// served lets the queue go: each gets the lock in turn.
+// served releases the first lock, and checks that the waiters get it in FIFO order.
 func (g *crashGoal) served(ctx context.Context, s *rig.Scenario) error {
 	if g.calm {
 		return nil
@@ -154,7 +155,7 @@ func (g *crashGoal) served(ctx context.Context, s *rig.Scenario) error {
 	return nil
 }
 
-// newestFile is the last of the files that fit, by name.
+// newestFile returns the file that matches pattern and whose name sorts last.
 func newestFile(dir, pattern string) (string, error) {
 	names, err := filepath.Glob(filepath.Join(dir, pattern))
 	if err != nil {
@@ -168,11 +169,11 @@ func newestFile(dir, pattern string) (string, error) {
 
 const (
 	logSector  = 4096
-	frameMagic = "DLMF" // of a frame in a log segment, at the beginning of a sector: see package wal
+	frameMagic = "DLMF" // starts each frame of a log segment, at a sector boundary: see package wal
 )
 
-// tearTail adds the first part of a record to the end of the log, as a machine does that loses power while it writes: the
-// beginning of the last record, once more, after it. It returns how many bytes that are.
+// tearTail simulates a power loss during a write. It appends a copy of the start of the log's last
+// record, and returns the number of bytes in that copy.
 func tearTail(dir string) (int64, error) {
 	name, err := newestFile(dir, "segment-????????????????")
 	if err != nil {

@@ -21,17 +21,17 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// Goal is one of the five.
+// Goal is one of the five acceptance tests.
 type Goal struct {
 	number int
-	name   string // of the fault that is survived
-	title  string // what the first line says after the name, for %s = the server's address
+	name   string // names the fault that the service must survive
+	title  string // format of the first line after the name; %s is the server's address
 	flags  func(*flag.FlagSet, *options)
-	check  func(*options) error // of the flags
+	check  func(*options) error // validates the flags
 	run    func(ctx context.Context, e *env, r *rig.Report)
 }
 
-// options are what a program's flags say.
+// options holds the values of a program's flags.
 type options struct {
 	server string // goal 5: the server program
 	slow   bool   // goal 3: show the default TTL too
@@ -41,9 +41,10 @@ type options struct {
 type env struct {
 	options
 	addr string
-	// id begins all names of this run, so that it finds nothing of an earlier one.
+	// id is the prefix of all names in this run, so that they do not collide with those of an earlier
+	// run.
 	id string
-	// calm switches every injector off. Only tests set it, to see that a goal notices.
+	// calm disables all fault injection. Only tests set it, to check that a goal then fails.
 	calm bool
 	// stdout is where the report goes.
 	stdout io.Writer
@@ -51,7 +52,7 @@ type env struct {
 	names atomic.Uint64
 }
 
-// name makes a name that nothing else has.
+// name returns a name that is unique to this run.
 func (e *env) name(what string) string { return fmt.Sprintf("%s-%s-%d", e.id, what, e.names.Add(1)) }
 
 const (
@@ -65,7 +66,7 @@ const patience = 5 * time.Second
 // timeout ends a program that hangs: far more than it takes, so that a loaded machine does not fail it.
 const timeout = 3 * time.Minute
 
-// Main is the whole of a goal's program.
+// Main is the main function of a goal's program.
 func Main(g Goal) {
 	if os.Getenv(childVariable) != "" {
 		os.Exit(childMain())
@@ -75,7 +76,7 @@ func Main(g Goal) {
 	os.Exit(g.command(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// command is Main with everything that it touches passed in.
+// command is Main with its dependencies passed in.
 func (g Goal) command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	e, err := g.parse(args, stdout)
 	switch {
@@ -149,7 +150,7 @@ func newID(goal int) string {
 	return fmt.Sprintf("goal%d-%s", goal, hex.EncodeToString(b[:]))
 }
 
-// reachable says in plain words when nobody answers.
+// reachable returns a helpful error if no server answers.
 func (e *env) reachable(ctx context.Context) error {
 	c, err := client.Dial(e.addr)
 	if err != nil {
@@ -164,8 +165,8 @@ func (e *env) reachable(ctx context.Context) error {
 	return nil
 }
 
-// impatient are the settings of clients that meet faults: the defaults with shorter times, so that a program shows many
-// retries in seconds.
+// impatient returns the options for clients that meet faults. Their timeouts are shorter than the
+// defaults, so that a program shows many retries within seconds.
 func impatient() []client.Option {
 	return []client.Option{client.WithAttemptTimeout(200 * time.Millisecond), client.WithBackoff(20*time.Millisecond, 500*time.Millisecond)}
 }
@@ -175,5 +176,5 @@ func dial(addr string, opts ...client.Option) (*client.Client, error) {
 	return client.Dial(addr, append(impatient(), opts...)...)
 }
 
-// roundMS is a duration for a reader.
+// roundMS rounds a duration for display.
 func roundMS(d time.Duration) time.Duration { return d.Round(time.Millisecond) }

@@ -11,7 +11,7 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// load is what applications do: workers that lock, append to the lock's file, renew and unlock.
+// load imitates an application: its workers lock, append to the lock's file, renew and unlock.
 type load struct {
 	ledger  *rig.Ledger
 	prefix  string // of the names of locks and files
@@ -19,11 +19,11 @@ type load struct {
 	rounds  int // of each worker, at least
 	appends int // in each round
 	locks   int // shared out among the workers
-	// more has the workers go on until it is closed. nil = no longer than rounds.
+	// more keeps the workers running until it is closed. If it is nil, they stop after rounds.
 	more <-chan struct{}
 
 	locked, appended, unlocked atomic.Int64
-	slowest                    atomic.Int64 // nanoseconds of a call
+	slowest                    atomic.Int64 // duration of the slowest call, in nanoseconds
 }
 
 // run has the workers do their rounds, each with a session of its own. Every call must succeed.
@@ -56,7 +56,8 @@ func (l *load) work(ctx context.Context, c *client.Client, ttl time.Duration, w 
 	return s.Close(ctx)
 }
 
-// goOn says whether there is more to do, after a short pause: the point is what happens, not how often.
+// goOn reports whether a worker should run another round. It pauses briefly, because throughput does
+// not matter here.
 func (l *load) goOn() bool {
 	if l.more == nil {
 		return false
@@ -71,7 +72,7 @@ func (l *load) goOn() bool {
 
 func (l *load) round(ctx context.Context, s *client.Session, name, writer string) error {
 	floor := l.ledger.Floor()
-	// A wait in the queue is no slow call.
+	// Time spent in the queue does not count toward slowest.
 	lk, err := s.Lock(ctx, name, client.HoldLimit(time.Minute))
 	if err != nil {
 		return err
@@ -111,7 +112,7 @@ func (l *load) timed(call func() error) error {
 	}
 }
 
-// verify compares what the service has with the ledger, and sees that nothing is left behind.
+// verify compares the service's state with the ledger, and checks that nothing is left behind.
 func (l *load) verify(ctx context.Context, c *client.Client, s *rig.Scenario) error {
 	t, err := l.ledger.Check(ctx, c)
 	if err != nil {

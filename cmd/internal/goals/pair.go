@@ -11,7 +11,7 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// pair is a holder whose path to the server can be broken, and the next in line, whose path is sound.
+// pair is a holder whose connection can be disrupted, and a waiter whose connection works.
 type pair struct {
 	lock      string
 	proxy     *rig.Proxy // on the holder's path
@@ -24,17 +24,18 @@ type pair struct {
 	granted   chan grant
 }
 
-// grant is what the next in line got, and when.
+// grant is the lock that the waiter got, and when it got it.
 type grant struct {
 	lock *client.Lock
 	err  error
 	at   time.Time
 }
 
-// nextTTL is long enough that the next in line has nothing to fear.
+// nextTTL is long enough that the waiter's session never expires.
 const nextTTL = 30 * time.Second
 
-// newPair has the holder lock, and the next in line wait for it. A ttl of 0 is the cluster's default.
+// newPair lets the holder acquire the lock, and the waiter queue for it. A ttl of 0 selects the
+// cluster's default.
 func (e *env) newPair(ctx context.Context, name string, ttl time.Duration, opts ...client.LockOption) (*pair, error) {
 	p := &pair{lock: e.name(name), holderTap: rig.NewTap(), nextTap: rig.NewTap(), granted: make(chan grant, 1)}
 	if err := p.open(ctx, e.addr, ttl, opts); err != nil {
@@ -66,7 +67,7 @@ func (p *pair) open(ctx context.Context, addr string, ttl time.Duration, opts []
 	return p.queue(ctx)
 }
 
-// queue has the next in line ask, and returns when it waits.
+// queue starts the waiter's acquire, and returns once it is queued.
 func (p *pair) queue(ctx context.Context) error {
 	go func() {
 		lk, err := p.ns.Lock(ctx, p.lock)
@@ -96,7 +97,8 @@ func (p *pair) stillHeld() error {
 	return ifLate(fmt.Errorf("the holder lost its lock before the fault was injected: %w", p.held.Err()))
 }
 
-// await returns the grant. The holder must have been told before.
+// await returns the waiter's grant. It fails if the holder's client still believes that it holds the
+// lock.
 func (p *pair) await(ctx context.Context) (grant, error) {
 	select {
 	case g := <-p.granted:
@@ -115,7 +117,7 @@ func (p *pair) await(ctx context.Context) (grant, error) {
 	}
 }
 
-// keepAlives is how many of the holder's were acknowledged.
+// keepAlives returns how many of the holder's keep-alives were acknowledged.
 func (p *pair) keepAlives() (acked int) {
 	for _, r := range p.holderTap.Records() {
 		if r.Request.GetKeepAlive() != nil && len(r.Answers) > 0 {
@@ -125,7 +127,7 @@ func (p *pair) keepAlives() (acked int) {
 	return acked
 }
 
-// grantStamp is the cluster time of the grant to the next in line.
+// grantStamp is the cluster time of the grant to the waiter.
 func (p *pair) grantStamp(token uint64) (uint64, error) {
 	for _, r := range p.nextTap.Records() {
 		for _, a := range r.Answers {
@@ -137,7 +139,7 @@ func (p *pair) grantStamp(token uint64) (uint64, error) {
 	return 0, errors.New("the grant was not recorded")
 }
 
-// close gives everything back, over paths that are sound again.
+// close heals the holder's connection, and closes both clients.
 func (p *pair) close() {
 	if p.proxy != nil {
 		p.proxy.Silence(false, false)
