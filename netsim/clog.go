@@ -2,22 +2,22 @@ package netsim
 
 import "time"
 
-// Clog stops one way of a link or lets it go on. While it is clogged, what would arrive piles up, the news of a
-// connection's end too; when it is released all of that arrives at once, in order.
+// Clog blocks or unblocks one direction of a link. While it is blocked, frames and disconnects queue
+// up. When it is unblocked, they all arrive at once, in order.
 func (n *Network) Clog(client, server int, way Way, on bool) {
 	l := n.link(client, server)
 	l.clogged[way] = on
 	n.release(l, way)
 }
 
-// IsCut says whether a way of the link is cut.
+// IsCut reports whether either direction of the link is cut.
 func (n *Network) IsCut(client, server int) bool {
 	l := n.link(client, server)
 	return l.cut[ToServer] || l.cut[ToClient]
 }
 
-// Break releases the first half of what has piled up on a link, and resets the client's connections over it: the other
-// half never arrives.
+// Break delivers the first half of what is queued on a clogged link, and resets the client's
+// connections over that link. The other half is lost.
 func (n *Network) Break(client, server int) {
 	l := n.link(client, server)
 	half := 0
@@ -30,7 +30,7 @@ func (n *Network) Break(client, server int) {
 	if half > 0 {
 		n.Stats.HalfResets++
 	}
-	// After the events above: nothing of the connection arrives any more.
+	// This runs after the deliveries above. Nothing arrives on the connections afterwards.
 	n.sim.After(0, func() {
 		for _, c := range sortedConns(n.byOwn) {
 			if c.client == client && c.server == server {
@@ -42,7 +42,7 @@ func (n *Network) Break(client, server int) {
 	})
 }
 
-// release lets what has piled up arrive, unless the way is still stopped.
+// release delivers the queued events, unless the direction is still clogged or cut.
 func (n *Network) release(l *link, way Way) {
 	if l.clogged[way] || l.cut[way] || len(l.piled[way]) == 0 {
 		return
@@ -60,8 +60,8 @@ func (n *Network) arrive(all []func()) {
 	}
 }
 
-// pass runs f, or piles it up for the time when the way is no longer clogged. A cut way eats frames (deliver does that) and
-// keeps only the news of ends (ends says so).
+// pass runs f, or queues it while the direction is clogged. ends says that f reports a disconnect,
+// which is also queued while the direction is cut. Frames on a cut link are dropped by deliver.
 func (n *Network) pass(l *link, way Way, ends bool, f func()) {
 	if l.clogged[way] || ends && l.cut[way] {
 		l.piled[way] = append(l.piled[way], f)

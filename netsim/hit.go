@@ -8,7 +8,7 @@ import (
 // HitKind is a fault of the network that strikes single messages.
 type HitKind string
 
-// The kinds: those that have a rate in Faults.
+// The kinds of faults. Each has a rate in Faults.
 const (
 	HitDrop      HitKind = "drop"
 	HitDuplicate HitKind = "duplicate"
@@ -18,7 +18,7 @@ const (
 	HitRefuse    HitKind = "refuse" // of a connection
 )
 
-// HitKinds are all of them.
+// HitKinds lists all kinds.
 func HitKinds() []HitKind {
 	return []HitKind{HitDrop, HitDuplicate, HitLate, HitSlow, HitReset, HitRefuse}
 }
@@ -28,7 +28,8 @@ type Hit struct {
 	Kind           HitKind
 	Client, Server int
 	Way            Way
-	// Number of the message on this way of its link, from 1; of the connection, if Kind is HitRefuse.
+	// Number is the message's number in this direction of its link, from 1. For HitRefuse it is the
+	// connection's number.
 	Number uint64
 }
 
@@ -46,7 +47,7 @@ func (h Hit) String() string {
 // struckMost bounds what Struck remembers.
 const struckMost = 20_000
 
-// Struck are the hits so far, in the order in which they struck; no more than a bound.
+// Struck returns the hits so far, in order, up to a limit.
 func (n *Network) Struck() []Hit { return n.struck }
 
 // strikes decides by a message's hash whether a fault hits it.

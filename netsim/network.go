@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// Faults says how bad the network is. Rates are in millionths of the messages (of the connections, for DialFailPPM).
-// The zero value is a perfect network without latency.
+// Faults configures the network's faults. Rates are in millionths of the messages (of the connections,
+// for DialFailPPM). The zero value is a perfect network without latency.
 type Faults struct {
 	// DelayMin and DelayMax bound the ordinary latency of a message. Simulated 10 us .. 5 ms.
 	DelayMin, DelayMax time.Duration
 	// SlowPPM of the messages take up to SlowMax more (heavy tail). Simulated up to 5 s.
 	SlowPPM int
 	SlowMax time.Duration
-	// InOrder keeps the messages of one way of a connection in order (but for duplicates); otherwise each takes its own
-	// time.
+	// InOrder keeps each direction of a connection in order, except for duplicates. Otherwise messages
+	// are delayed independently.
 	InOrder bool
 	// DropPPM of the messages vanish.
 	DropPPM int
@@ -27,8 +27,8 @@ type Faults struct {
 	ResetPPM int
 	// DialFailPPM of the connections are refused.
 	DialFailPPM int
-	// Only, if there are any, are the only ones of these hits that strike; all other messages cross unharmed. So a failing
-	// run can be reduced to the few messages that matter.
+	// Only, if not empty, restricts the faults to these hits. All other messages are delivered
+	// normally. This reduces a failing run to the few faults that matter.
 	Only []Hit `json:",omitempty"`
 }
 
@@ -37,11 +37,12 @@ type Handler interface {
 	ClientConnected(client int, conn uint64)
 	ClientDisconnected(client int, conn uint64)
 	ClientReceive(client int, conn uint64, frame []byte)
-	// ServerAccept: a new connection, of another server if peer is set; false refuses it (no process listens).
+	// ServerAccept reports a new connection, which comes from another server if peer is set. Returning
+	// false refuses it, as if no process were listening.
 	ServerAccept(server int, conn uint64, peer bool) bool
 	ServerDisconnected(server int, conn uint64)
 	ServerReceive(server int, conn uint64, frame []byte)
-	// ServerPosted: a frame of another server that came without a connection.
+	// ServerPosted delivers a frame that another server sent with Post.
 	ServerPosted(server, from int, frame []byte)
 	// ServerPresent says whether a server's machine answers, and whether a process listens there.
 	ServerPresent(server int) (answers, listens bool)
@@ -50,7 +51,7 @@ type Handler interface {
 // Way is a direction of a link.
 type Way int
 
-// The ways.
+// The directions.
 const (
 	ToServer Way = iota
 	ToClient
@@ -68,9 +69,10 @@ type Network struct {
 	origins map[uint64]origin
 	byOwn   map[clientConn]*conn
 	next    uint64
-	sent    uint64 // messages
+	sent    uint64 // number of messages sent
 	Stats   Stats
-	// Observe, if set, is told of every step of every message before anything comes of it. It must not use the network.
+	// Observe, if set, is called for every step of every message, before the step takes effect. It must
+	// not use the network.
 	Observe func(*Passage)
 	struck  []Hit
 
@@ -81,9 +83,11 @@ type Network struct {
 // Stats counts what the network did.
 type Stats struct {
 	Sent, Delivered, Dropped, Duplicated, Late, Slow, Resets, Cut, Dials, Refused uint64
-	// Elsewhere: late copies that came over another connection than the first. HalfResets: resets that let a part of what
-	// was on its way arrive. Overtaken: frames that arrived after one that was sent later. Unknown: frames for a process
-	// that knows nothing of their connection. Bursts: releases of a clog by which ten frames or more arrived at once.
+	// Elsewhere counts late copies that arrived over a different connection than the original.
+	// HalfResets counts resets that delivered only part of the frames in flight. Overtaken counts
+	// frames that arrived after one that was sent later. Unknown counts frames for a process that does
+	// not know their connection. Bursts counts unblocked links that delivered ten or more frames at
+	// once.
 	Elsewhere, HalfResets, Overtaken, Unknown, Bursts uint64
 }
 
@@ -92,36 +96,36 @@ type clientConn struct {
 	conn   uint64
 }
 
-// link is what two ends have in common over all their connections.
+// link is the state that all connections between two endpoints share.
 type link struct {
-	number [2]uint64 // of the last message, by way
+	number [2]uint64 // of the last message in each direction
 	dials  uint64
 	cut    [2]bool
-	// clogged ways let nothing through; piled is what will arrive at once when they do, in order.
+	// A clogged direction delivers nothing. piled queues its events, in order, until it is unblocked.
 	clogged [2]bool
 	piled   [2][]func()
-	live    *conn    // the newest established one, nil if none
-	posts   [2]*conn // stand for what comes without one, by Lane; nil if nothing has
-	line    *conn    // the newest line, nil if there was none
+	live    *conn    // the newest established connection, or nil
+	posts   [2]*conn // pseudo-connections for Post, by Lane; nil until first used
+	line    *conn    // the newest connection made by Line, or nil
 	path    Path
-	busy    [2]time.Duration // until when the path transmits
+	busy    [2]time.Duration // when the path finishes transmitting
 }
 
 type conn struct {
 	client, server       int
-	own                  uint64 // the client's number
-	id                   uint64 // the server's number
+	own                  uint64 // the client's ID for the connection
+	id                   uint64 // the server's ID for the connection
 	clientOpen, serverUp bool
-	posts                bool             // it is none: see Post
-	line                 bool             // it carries nothing: see Line
-	connected            bool             // the client has heard so
-	early                []message        // to the client, came before that
+	posts                bool             // a pseudo-connection: see Post
+	line                 bool             // carries no frames: see Line
+	connected            bool             // the client has been told that it is connected
+	early                []message        // frames for the client that arrived before it was connected
 	last                 [2]time.Duration // latest delivery, for InOrder
-	busy                 [2]time.Duration // until when the path transmits its frames
+	busy                 [2]time.Duration // when the path finishes transmitting this connection's frames
 	newest               [2]uint64        // highest number that has arrived
 }
 
-// The hashes of one message's faults differ by these.
+// Salts that give each fault of a message an independent hash.
 const (
 	saltDrop = iota + 1
 	saltDelay
@@ -137,7 +141,7 @@ const (
 	saltEnd
 )
 
-// NewNetwork connects the ends that handler speaks for.
+// NewNetwork returns a network that delivers to handler.
 func NewNetwork(sim *Sim, seed uint64, faults Faults, handler Handler) *Network {
 	return &Network{
 		sim: sim, seed: seed, faults: faults, handler: handler,
@@ -148,7 +152,7 @@ func NewNetwork(sim *Sim, seed uint64, faults Faults, handler Handler) *Network 
 // SetFaults replaces the faults, for the messages sent from now on.
 func (n *Network) SetFaults(f Faults) { n.faults = f }
 
-// Cut cuts or mends one way of a link.
+// Cut partitions or heals one direction of a link.
 func (n *Network) Cut(client, server int, way Way, cut bool) {
 	l := n.link(client, server)
 	l.cut[way] = cut
@@ -164,7 +168,8 @@ func (n *Network) link(client, server int) *link {
 	return l
 }
 
-// Dial makes a connection that the client calls own. The client hears Connected, Disconnected (refused) or nothing.
+// Dial opens a connection, whose ID on the client is own. The handler then gets ClientConnected,
+// ClientDisconnected if the connection is refused, or no call at all.
 func (n *Network) Dial(client int, own uint64, server int) {
 	n.dial(&conn{client: client, server: server, own: own})
 }
@@ -216,7 +221,7 @@ func (n *Network) dial(c *conn) {
 		}
 		c.serverUp = true
 		n.conns[c.id] = c
-		c.last[ToClient] = n.sim.Now() + back // in order, nothing overtakes the news that the connection is there
+		c.last[ToClient] = n.sim.Now() + back // with InOrder, no frame arrives before ClientConnected
 		n.sim.After(back, func() { n.pass(l, ToClient, false, connected) })
 	}
 	n.sim.After(there, func() { n.pass(l, ToServer, false, arrives) })
@@ -230,8 +235,8 @@ func (n *Network) dial(c *conn) {
 	}
 }
 
-// dialMost is how long a server waits for a connection to another one on behalf of a client. That machine may have been switched off just then. Clients
-// keep their own time.
+// dialMost is the timeout of a server that dials another server to forward a client, since the other
+// machine may be off. Clients have their own timeouts.
 const dialMost = time.Second
 
 // SendToServer sends a frame on the client's connection own. The frame may be changed afterwards.
@@ -273,7 +278,7 @@ func (n *Network) send(c *conn, way Way, frame []byte) {
 		n.sim.After(late, func() {
 			live := l.live
 			if _, relayed := ServerOf(c.client); c.posts || relayed {
-				live = c // another connection between two servers is that of another client
+				live = c // other connections between the two servers forward other clients
 			}
 			if live != nil {
 				if live != c {
@@ -315,13 +320,13 @@ func (n *Network) send(c *conn, way Way, frame []byte) {
 	n.sim.At(at, func() { n.deliver(m) })
 }
 
-// message is one copy of a frame on its way.
+// message is one copy of a frame in flight.
 type message struct {
-	id     uint64 // over all links
+	id     uint64 // unique across all links
 	which  Copy
 	c      *conn
 	way    Way
-	number uint64 // on its link
+	number uint64 // sequence number on its link
 	frame  []byte
 }
 
@@ -343,7 +348,7 @@ func (n *Network) deliver(m message) {
 	c := m.c
 	switch {
 	case m.way == ToClient && c.clientOpen && !c.connected:
-		c.early = append(c.early, m) // a connection carries nothing before it stands
+		c.early = append(c.early, m) // deliver it once the connection is established
 	case m.way == ToClient && c.clientOpen, m.way == ToServer && c.serverUp:
 		n.Stats.Delivered++
 		n.delivering = m.which
@@ -362,7 +367,7 @@ func (n *Network) deliver(m message) {
 			n.handler.ClientReceive(c.client, c.own, m.frame)
 		}
 	case m.way == ToServer && c.clientOpen:
-		// What answers on the server's side knows nothing of this connection.
+		// The server's current process does not know this connection.
 		n.passing(&m, StepGone, 0)
 		n.Stats.Unknown++
 		n.endClientLater(c)
@@ -371,7 +376,7 @@ func (n *Network) deliver(m message) {
 	}
 }
 
-// Reset breaks a connection: each end hears of it in its own time, frames on their way are lost.
+// Reset breaks a connection. Each end is told after its own delay. Frames in flight may be lost.
 func (n *Network) Reset(client int, own uint64) {
 	c := n.byOwn[clientConn{client, own}]
 	if c == nil || !c.clientOpen {
@@ -391,7 +396,7 @@ func (n *Network) ResetClient(client int) {
 	}
 }
 
-// KeepAlive ends the client's half-open connections, as TCP's keep-alive probes do in the end.
+// KeepAlive ends the client's half-open connections, as TCP's keep-alive probes eventually do.
 func (n *Network) KeepAlive(client int) {
 	for _, c := range sortedConns(n.byOwn) {
 		if c.client == client && c.connected && !c.serverUp {
@@ -400,7 +405,7 @@ func (n *Network) KeepAlive(client int) {
 	}
 }
 
-// Close ends the client's connection own; the server hears of it later.
+// Close ends the client's connection own; the server is told after a delay.
 func (n *Network) Close(client int, own uint64) {
 	c := n.byOwn[clientConn{client, own}]
 	if c == nil {
@@ -410,8 +415,8 @@ func (n *Network) Close(client int, own uint64) {
 	n.endServerLater(c)
 }
 
-// CloseClient ends all connections of a client whose process is gone, in the order of their making. If silent, the
-// server hears of it only after a long time, as when a machine is switched off.
+// CloseClient ends all connections of a client whose process has exited, oldest first. silent delays
+// the news to the server, as when a machine is switched off.
 func (n *Network) CloseClient(client int, silent time.Duration) {
 	for id := uint64(1); id <= n.next; id++ {
 		if c := n.conns[id]; c != nil && c.client == client {
@@ -426,7 +431,8 @@ func (n *Network) CloseClient(client int, silent time.Duration) {
 	}
 }
 
-// CloseServer ends all connections of a server whose process is gone. If silent, clients hear of it only when they send.
+// CloseServer ends all connections of a server whose process is gone. If silent, clients notice only
+// when they send.
 func (n *Network) CloseServer(server int, silent bool) {
 	for id := uint64(1); id <= n.next; id++ {
 		c := n.conns[id]

@@ -5,8 +5,8 @@ type origin struct {
 	own    uint64
 }
 
-// Origin is who has dialled the connection that a server knows under that number, and the number that it has there. That holds when it has ended too: a
-// server that stood still takes its last frames later.
+// Origin returns the client that dialed the server's connection id, and the client's own ID for it. It
+// also works for closed connections, because a paused server reads its last frames late.
 func (n *Network) Origin(id uint64) (client int, own uint64) {
 	o := n.origins[id]
 	return o.client, o.own

@@ -2,7 +2,7 @@ package netsim
 
 import "time"
 
-// Passage is a step in the life of a message, for whoever watches the network (Network.Observe).
+// Passage is a step in the life of a message, as passed to Network.Observe.
 type Passage struct {
 	// Message is its number, from 1, over all links. All copies of a message share it.
 	Message        uint64
@@ -10,10 +10,10 @@ type Passage struct {
 	Copy           Copy
 	Client, Server int
 	Way            Way
-	Post           bool // without a connection, from server to server
+	Post           bool // sent with Network.Post
 	// Frame must be neither kept nor changed.
 	Frame []byte
-	// Due is when the copy would have arrived; of StepSent and StepDropped only.
+	// Due is when the copy is due to arrive. It is set only for StepSent and StepDropped.
 	Due time.Duration
 }
 
@@ -24,7 +24,7 @@ type Step int
 const (
 	StepSent      Step = iota
 	StepDelivered      // to a process
-	StepDropped        // on the way
+	StepDropped        // lost in transit
 	StepCut            // it met a link that was cut
 	StepReset          // it broke its connection instead of arriving
 	StepGone           // nobody was at the other end: the connection had ended
@@ -43,7 +43,7 @@ const (
 // Delivering tells a Handler that is receiving a frame which copy of the message it is.
 func (n *Network) Delivering() Copy { return n.delivering }
 
-// passing tells the observer, if there is one.
+// passing calls Observe, if it is set.
 func (n *Network) passing(m *message, step Step, due time.Duration) {
 	if n.Observe != nil {
 		n.Observe(&Passage{

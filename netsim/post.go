@@ -1,22 +1,23 @@
 package netsim
 
-// Servers are ends that dial, too: each has a number among the clients, below theirs. So a link between servers has numbers, faults and
-// cuts like any other, and one for each of the two that may dial.
+// Servers dial each other too, so each server also has a client number, which is negative. A link
+// between servers is therefore numbered, faulted and cut like any other. Each pair of servers has two
+// links, one for each dialer.
 //
 //	server 0 = client -1 --[ link (-1,1) ]--> server 1
 //	server 1 = client -2 --[ link (-2,0) ]--> server 0
 
-// Dialler is the number of a server where it is the client of another.
+// Dialler returns the client number that a server uses when it dials another server.
 func Dialler(server int) int { return -1 - server }
 
-// ServerOf is the server that dials under a number; false if a client does.
+// ServerOf is the inverse of Dialler. It reports false for the number of a real client.
 func ServerOf(client int) (server int, is bool) { return -1 - client, client < 0 }
 
-// SetPeerFaults replaces the faults of the links between servers, for the messages sent from now on. Which hits may strike is said by
-// the clients' faults for all.
+// SetPeerFaults replaces the faults of the links between servers, for the messages sent from now on.
+// The field Only of the clients' faults applies to these links too.
 func (n *Network) SetPeerFaults(f Faults) { n.peers = f }
 
-// of are the faults of a client's links.
+// of returns the faults of a client's links.
 func (n *Network) of(client int) *Faults {
 	if client < 0 {
 		return &n.peers
@@ -33,8 +34,8 @@ const (
 	Bulk
 )
 
-// Post sends a frame from one server to another, without a connection: it may be lost, and nobody
-// hears of that. The frame may be changed afterwards.
+// Post sends a frame from one server to another, without a connection. The frame may be lost silently.
+// The caller may reuse frame afterwards.
 func (n *Network) Post(from, to int, lane Lane, frame []byte) {
 	l := n.link(Dialler(from), to)
 	if l.posts[lane] == nil {
@@ -43,7 +44,7 @@ func (n *Network) Post(from, to int, lane Lane, frame []byte) {
 	n.send(l.posts[lane], ToServer, frame)
 }
 
-// HangUp ends a connection from its server's side; the client hears of it later.
+// HangUp ends a connection from its server's side; the client is told after a delay.
 func (n *Network) HangUp(id uint64) {
 	c := n.conns[id]
 	if c == nil {
@@ -54,14 +55,15 @@ func (n *Network) HangUp(id uint64) {
 	n.endClientLater(c)
 }
 
-// Line makes a connection that a server keeps to another one. What it sends goes by Post; the line only tells, as TCP would, whether
-// somebody is there: it ends when the other process does, and the next one is refused until there is another process. Of a machine that was
-// switched off, of a cut link and of a process that stands still it tells nothing.
+// Line opens a server's long-lived connection to another server. It carries no frames, since those use
+// Post. It only models what TCP reveals about the other process: the connection ends when that process
+// exits, and new ones are refused until another starts. It does not reveal a powered-off machine, a cut
+// link or a paused process.
 func (n *Network) Line(from int, own uint64, to int) {
 	n.dial(&conn{client: Dialler(from), server: to, own: own, line: true})
 }
 
-// accept asks the server's machine about a connection that has arrived there.
+// accept reports whether the server's machine responds to a new connection, and whether it accepts it.
 func (n *Network) accept(c *conn, refused bool) (answers, accepted bool) {
 	if !c.line {
 		return true, !refused && n.handler.ServerAccept(c.server, c.id, c.client < 0)
@@ -70,8 +72,8 @@ func (n *Network) accept(c *conn, refused bool) (answers, accepted bool) {
 	return answers, listens && !refused
 }
 
-// meetsLine is called when a frame arrives that would have come over the link's line. If the server's end of that belonged to a former
-// process, the machine answers that it knows no such connection.
+// meetsLine is called when a posted frame arrives, which in reality would have used the link's line. If
+// the server's end of the line belonged to an earlier process, the machine resets the connection.
 func (n *Network) meetsLine(l *link) {
 	if c := l.line; c != nil && c.clientOpen && !c.serverUp {
 		if answers, _ := n.handler.ServerPresent(c.server); answers {

@@ -30,7 +30,7 @@ func (r *RNG) Read(p []byte) (int, error) {
 // IntN is uniform in [0, n); n must be > 0.
 func (r *RNG) IntN(n int) int { return int(r.Uint64() % uint64(n)) }
 
-// Chance is true in ppm of a million cases.
+// Chance returns true with a probability of ppm in a million.
 func (r *RNG) Chance(ppm int) bool { return int(r.Uint64()%1_000_000) < ppm }
 
 // Between is uniform in [low, high]; low if high is not above it.

@@ -8,8 +8,8 @@ type Sim struct {
 	seq    uint64
 	events []event
 	steps  uint64
-	// Cause is the number of what makes things happen now, for whoever watches: what is in force when an event is
-	// scheduled is in force again when it runs. 0 = nothing. It decides nothing here.
+	// Cause lets an observer trace what caused the current event. An event runs with the value that
+	// Cause had when it was scheduled. 0 means no cause. This package does not interpret it.
 	Cause uint64
 }
 
