@@ -10,27 +10,28 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Job is work for a number of workers. It knows nothing of whom it loads, so other servers are measured by the same code.
+// Job is a load that several workers generate. It is independent of the target, so the same code
+// measures other services.
 type Job struct {
 	Workers int
 	// Rate is the number of operations a second that should start. 0 = closed loop.
 	Rate float64
-	// Warmup passes before operations count, for Duration. Deadline is of each operation; 0 = none.
+	// Operations are measured for Duration, after Warmup. Deadline limits each operation; 0 = no limit.
 	Warmup, Duration, Deadline time.Duration
-	// Count is the number of operations; each is done once and the run ends when all are, without a warm-up. 0 = as many as
-	// there is time for.
+	// Count is the number of operations. The run does each once, without a warm-up, and then ends. 0 =
+	// run for Duration.
 	Count int
-	// Op is one operation, the n-th (from 0) of all. nil = there are none; the run only passes time.
+	// Op runs operation n, counted from 0 across all workers. If Op is nil, the run only waits.
 	Op func(ctx context.Context, worker, n int) error
-	// ServerCPU reads how much CPU time the server has used. nil = it is not asked.
+	// ServerCPU reads how much CPU time the server has used. It may be nil.
 	ServerCPU func() (time.Duration, error)
-	// Changes counts how often the lock changed its owner. nil = it is not counted.
+	// Changes counts how often the lock changed its owner. It may be nil.
 	Changes func() uint64
 }
 
-// heapFloor is how many bytes of the heap are kept from the collector's sight during a job; nobody touches them. A load generator has next to
-// nothing in its heap: its collector would run every few milliseconds and look through the stacks of all workers each time, other
-// than that of the application whose load this is.
+// heapFloor is the size of an untouched heap ballast that a job keeps. A load generator's live heap is
+// tiny, so its garbage collector would run every few milliseconds and scan all workers' stacks. The
+// collector of a real application would not.
 const heapFloor = 64 << 20
 
 // Run does the job once. It stops early, with an error, when ctx ends.
@@ -58,7 +59,8 @@ func (j Job) Run(ctx context.Context) (Run, error) {
 		sleep(ctx, time.Until(to))
 	} else if err := fanOut(j.Workers, func(worker, workers int) error {
 		l := loop{job: j, worker: worker, workers: workers, began: began, from: from, to: to, tally: tallies[worker%len(tallies)]}
-		// As the requests of a service have: with one for all, each wait would lock the same channel.
+		// Each worker has its own context, like a service's requests. With a shared one, every wait
+		// would lock the same channel.
 		own, cancel := context.WithCancel(ctx)
 		defer cancel()
 		return l.run(own)
@@ -76,23 +78,24 @@ func (j Job) Run(ctx context.Context) (Run, error) {
 	return summed(tallies, ended.Sub(from), after.since(before)), nil
 }
 
-// tally is what some of the workers saw.
+// tally holds the results of a group of workers.
 type tally struct {
 	mu        sync.Mutex
 	latencies *hdrhistogram.Histogram // microseconds
 	errors    map[string]uint64
 }
 
-// A histogram takes 160 KB, too much for each of many workers.
+// Workers share tallies, because a histogram takes 160 KB.
 const maxTallies = 32
 
 const maxLatency = 10 * time.Minute
 
-// leastGrace is how long after the end of a run an operation that was due within it may still start, unless the
-// deadline gives it longer. Without it the last ones would count as failed because a timer went off late.
+// leastGrace is how long after the end of a run an operation that was due during the run may still
+// start. A longer Deadline extends it. Without it, a late timer would make the last operations count as
+// failed.
 const leastGrace = time.Second
 
-// lateness is the part of an operation's deadline within which it has to start.
+// An operation must start within 1/lateness of its deadline.
 const lateness = 10
 
 func newTally() *tally {
@@ -131,15 +134,15 @@ func (l *loop) run(ctx context.Context) error {
 		}
 		sleep(ctx, time.Until(due))
 		if l.job.Rate > 0 && l.job.Deadline > 0 && time.Since(due) > l.job.Deadline/lateness {
-			// Its worker was busy until now. A worker that made up for what it has missed would be late for ever, and each of
-			// its operations would begin when its deadline is about to pass.
+			// The worker was busy until now, so skip the operation. A worker that tried to catch up
+			// would stay late forever, and start each operation just before its deadline.
 			if !due.Before(l.from) {
 				l.tally.failed("not started in time", 1)
 			}
 			continue
 		}
 		if !once && time.Now().After(l.to.Add(max(l.job.Deadline, leastGrace))) {
-			// It fell behind so far that the rest does not start in time.
+			// The worker is so far behind that its remaining operations cannot start in time.
 			l.missed(n)
 			return nil
 		}
@@ -148,7 +151,7 @@ func (l *loop) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// one does an operation and counts it if it belongs to the measured time.
+// one runs an operation, and records it unless it was due during the warm-up.
 func (l *loop) one(ctx context.Context, n int, due time.Time) {
 	if l.job.Deadline > 0 {
 		var cancel context.CancelFunc

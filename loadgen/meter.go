@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// meter is what has been used, and happened, so far.
+// meter is a reading of the cumulative CPU times and counters.
 type meter struct {
 	client, server time.Duration // CPU time
 	changes        uint64

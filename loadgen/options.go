@@ -13,11 +13,11 @@ import (
 // ErrOptions is wrapped by errors about the options.
 var ErrOptions = errors.New("bench: invalid option")
 
-// Options say what to load the server with.
+// Options configures a benchmark.
 type Options struct {
-	// Server is its address, or several with commas between.
+	// Server is the server's address, or a comma-separated list of addresses.
 	Server string `json:"server"`
-	// Client are options of the library, such as those for encryption.
+	// Client holds options for the client library, such as those for TLS.
 	Client []client.Option `json:"-"`
 	// Admin is the server's admin address. If it is given, the server's CPU time is read there.
 	Admin string `json:"admin,omitempty"`
@@ -25,8 +25,8 @@ type Options struct {
 	Workload string `json:"workload"`
 	// Workers run operations at the same time. 1 .. 100,000.
 	Workers int `json:"workers"`
-	// Sessions are shared by the workers. 0 = one for each connection, or for each worker where they want the same lock. At most
-	// 1,000,000.
+	// Sessions are shared by the workers. 0 = one for each connection, or for each worker if the
+	// workers contend for the same lock. At most 1,000,000.
 	Sessions int `json:"sessions"`
 	// Connections are shared by the sessions. 1 .. 100,000.
 	Connections int `json:"connections"`
@@ -38,7 +38,7 @@ type Options struct {
 	Runs     int           `json:"runs"`
 	// Deadline of each operation. 0 = none.
 	Deadline time.Duration `json:"deadline_nanos"`
-	// Locks are acquired by the workload held. 1 .. 4,000,000.
+	// Locks is the number of locks that the workload "held" acquires. 1 .. 4,000,000.
 	Locks int `json:"locks"`
 	// Bytes of each append. 1 .. 1 MiB.
 	Bytes int `json:"bytes"`
@@ -46,7 +46,7 @@ type Options struct {
 	TTL time.Duration `json:"ttl_nanos"`
 }
 
-// DefaultOptions are the options of a run that asks for nothing.
+// DefaultOptions returns the default options.
 func DefaultOptions() Options {
 	return Options{
 		Server: "127.0.0.1:50051", Workload: "pairs", Workers: 64, Connections: 1,
@@ -64,7 +64,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Validate says in plain words what is wrong.
+// Validate returns an error that describes the first invalid option, or nil.
 func (o Options) Validate() error {
 	names := make([]string, 0, len(workloads))
 	for _, w := range workloads {

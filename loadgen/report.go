@@ -5,12 +5,13 @@ import (
 	"time"
 )
 
-// Report is all runs and what they come to.
+// Report holds all runs and their summary.
 type Report struct {
 	Options Options   `json:"options"`
 	Began   time.Time `json:"began"`
 	Runs    []Run     `json:"runs"`
-	// Median of each figure over the runs, by itself; Least and Most of the rate.
+	// Median has each figure's own median over the runs. LeastRate and MostRate are the extremes of the
+	// rate.
 	Median    Run     `json:"median"`
 	LeastRate float64 `json:"least_operations_per_second"`
 	MostRate  float64 `json:"most_operations_per_second"`
@@ -75,7 +76,7 @@ func (r *Report) sum() {
 	}
 	for _, run := range r.Runs {
 		for why, n := range run.Errors {
-			r.Median.Errors[why] += n // of all runs: a failure is not to be averaged away
+			r.Median.Errors[why] += n // sum over all runs, so that the median hides no failure
 		}
 	}
 }

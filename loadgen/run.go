@@ -10,18 +10,19 @@ import (
 	"dlm/client"
 )
 
-// Run is what one run did.
+// Run is the result of one run.
 type Run struct {
 	Seconds    float64           `json:"seconds"`
 	Operations uint64            `json:"operations"`
 	Rate       float64           `json:"operations_per_second"`
 	Errors     map[string]uint64 `json:"errors"`
 	Latency    Latency           `json:"latency_micros"`
-	// Alive is how many sessions lived at the end, of the workload keepalives, which has no operations.
+	// Alive is how many sessions were alive at the end. It is the result of the workload keepalives,
+	// which has no operations.
 	Alive int `json:"sessions_alive,omitempty"`
-	// OwnerChanges of the lock a second, of the workload handoff.
+	// OwnerChanges is how often per second the lock changed its holder, in the workload handoff.
 	OwnerChanges float64 `json:"owner_changes_per_second"`
-	// CPU time an operation in microseconds, and share of one core; the server's is 0 if it was not asked.
+	// CPU time per operation, in microseconds. The server's is 0 if it was not measured.
 	ClientCPU float64 `json:"client_cpu_micros_per_operation"`
 	ServerCPU float64 `json:"server_cpu_micros_per_operation"`
 	// ServerCores and ClientCores are how many cores were busy.
@@ -38,7 +39,8 @@ type Latency struct {
 	Max  float64 `json:"max"`
 }
 
-// Load runs the workload, Options.Runs times, and tells each run as it ends. It stops early when ctx ends.
+// Load runs the workload Options.Runs times, and reports each run when it ends. It stops early when ctx
+// ends.
 func Load(ctx context.Context, o Options, each func(Run)) (Report, error) {
 	if err := o.Validate(); err != nil {
 		return Report{}, err
@@ -106,7 +108,7 @@ func load(ctx context.Context, o Options, kind Workload, w *world) (Run, error) 
 	return r, err
 }
 
-// reason is an error in a word or two.
+// reason returns the short name under which an error is counted.
 func reason(err error) string {
 	for _, r := range []struct {
 		is   error

@@ -2,8 +2,8 @@ package loadgen
 
 import "context"
 
-// Turns runs the same workload on several servers, one run on each in turns, so that whatever else changes on the machine meets all of them. Every
-// other round goes backwards.
+// Turns runs the same workload on several servers, alternating between them after each run, so that
+// changes in the machine's load affect all of them. Every other round uses the reverse order.
 func Turns(ctx context.Context, servers []Options, each func(server int, r Run)) ([]Report, error) {
 	reports := make([]Report, len(servers))
 	for n := range servers[0].Runs {

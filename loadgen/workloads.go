@@ -15,17 +15,17 @@ type Workload struct {
 	What string // one operation, in words
 	// once: the operations are numbered and each is done once; the run ends when all are.
 	once bool
-	// apart: the workers want the same lock, so each has a session of its own unless told otherwise: the calls of one session
-	// queue in the library.
+	// apart: the workers contend for one lock, so by default each has its own session. Calls in one
+	// session would queue in the client library.
 	apart bool
-	// idle: there are no operations; the run only passes time.
+	// idle: there are no operations; the run only waits.
 	idle bool
 	// begin is called by each worker before its first operation of a run.
 	begin func(context.Context, *world, int) error
 	op    func(ctx context.Context, w *world, worker, n int) error
 }
 
-// Workloads are all there are.
+// Workloads returns all workloads.
 func Workloads() []Workload { return workloads }
 
 var workloads = []Workload{
@@ -54,7 +54,7 @@ type world struct {
 	sessions []*client.Session
 	locks    []*client.Lock // by worker
 	data     []byte
-	owner    atomic.Int64 // worker + 1 that had the lock last
+	owner    atomic.Int64 // the lock's last holder, as worker + 1
 	changes  atomic.Uint64
 }
 
@@ -99,7 +99,7 @@ func read(ctx context.Context, w *world, worker, _ int) error {
 	return err
 }
 
-// hold takes the worker's lock, unless it has it from the run before.
+// hold acquires the worker's lock, unless the worker still holds it from the previous run.
 func hold(ctx context.Context, w *world, worker int) error {
 	if l := w.locks[worker]; l != nil && l.Held() {
 		return nil
@@ -151,14 +151,14 @@ func connect(ctx context.Context, o Options, prefix string) (*world, error) {
 	return w, nil
 }
 
-// close gives everything back.
+// close closes the sessions and the connections.
 func (w *world) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	_ = fanOut(min(len(w.sessions), 256), func(closer, closers int) error {
 		for i := closer; i < len(w.sessions); i += closers {
 			if s := w.sessions[i]; s != nil {
-				_ = s.Close(ctx) // it would lapse by itself
+				_ = s.Close(ctx) // on failure the session expires
 			}
 		}
 		return nil
