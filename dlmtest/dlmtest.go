@@ -40,7 +40,7 @@ type Server struct {
 
 	mu       sync.Mutex
 	links    map[*client.Client]*link
-	outside  *link // of those who have come by Addr
+	outside  *link // the link of clients that connect through Addr
 	allCut   bool  // new clients start partitioned
 	addr     string
 	operator *client.Client
