@@ -1,9 +1,9 @@
 package dlmv1
 
-// MaxMessageBytes is the most that a message between client and server may take: what gRPC's clients take unless they are told to take
-// more. Longer answers come in pages.
+// MaxMessageBytes is the maximum size of a message between client and server. It equals the default
+// receive limit of gRPC clients. Longer answers are paginated.
 const MaxMessageBytes = 4 << 20
 
-// MaxAppendBytes is the most that one append may add, whatever Limits.append_bytes says. Servers take messages with as much room besides
-// as the rest of a request needs.
+// MaxAppendBytes is the maximum size of one append, whatever Limits.append_bytes says. Servers accept
+// messages of this size plus the overhead of the rest of the request.
 const MaxAppendBytes = 4 << 20

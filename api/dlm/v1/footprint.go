@@ -6,7 +6,8 @@ const (
 	NumberFootprint  = 16
 	StringFootprint  = 32
 	MessageFootprint = 160
-	// RequestFootprint is for a Request or a Read, to which its own Footprint adds.
+	// RequestFootprint is the base size of a Request or a Read. Their Footprint methods return the
+	// rest.
 	RequestFootprint = 256
 )
 

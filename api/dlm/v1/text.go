@@ -6,10 +6,11 @@ import (
 	"unicode/utf8"
 )
 
-// What is not UTF-8 is no string to protobuf. Its own codec refuses the whole message, with the requests of other sessions in it; the
-// generated codec does not look. So clients refuse such a request before they send it, and servers before it comes into the log.
+// Protobuf strings must be valid UTF-8. Protobuf's own codec rejects a whole message that has an
+// invalid string, including other sessions' requests in it. The generated codec does not check. So
+// clients reject such a request before they send it, and servers before it enters the log.
 
-// BadText says which string of a request is not UTF-8; "" = none.
+// BadText describes the first string of a request that is not valid UTF-8, or returns "".
 func BadText(r *Request) string {
 	switch o := r.GetOp().(type) {
 	case *Request_Open:
@@ -126,7 +127,8 @@ func badSlotsText(slots []*SlotRange) string {
 	return ""
 }
 
-// FirstBad takes names and values in turn, and says which value is not UTF-8; "" = none.
+// FirstBad takes alternating names and values. It describes the first value that is not valid UTF-8, or
+// returns "".
 func FirstBad(pairs ...string) string {
 	for i := 0; i < len(pairs); i += 2 {
 		if !utf8.ValidString(pairs[i+1]) {

@@ -1,7 +1,7 @@
 package dlmv1
 
-// Understood says of each message of a request whether it holds no field that this version does not know. Protobuf's reflection knows it
-// too, at a price that every request would pay twice.
+// Understood reports whether the message has no unknown fields. Every message within a request has this
+// method. Protobuf's reflection could also tell, but every request would pay its cost twice.
 
 func (x *Request) Understood() bool       { return len(x.unknownFields) == 0 }
 func (x *Open) Understood() bool          { return len(x.unknownFields) == 0 }
