@@ -18,9 +18,12 @@ func TestArchitecture(t *testing.T) {
 		t.Fatalf("found only %d packages of this module: the check looks at nothing", len(m.packages))
 	}
 	for _, p := range m.packages {
+		if harnesses.cover(p.ImportPath) {
+			continue
+		}
 		r, ok := ruleFor(p.ImportPath)
 		if !ok {
-			t.Errorf("%s: no rule says what it may import: add it to rules_test.go, in its layer", p.ImportPath)
+			t.Errorf("%s: it belongs to no layer: add it to rules_test.go", p.ImportPath)
 			continue
 		}
 		if p.Error != nil {
@@ -71,16 +74,16 @@ var wantComment = regexp.MustCompile(`// want (".*")$`)
 // TestBites runs the checks of a pure package over testdata: every line with a want comment must be refused in these
 // words, and no other line may be.
 func TestBites(t *testing.T) {
-	paths, err := filepath.Glob("testdata/*/*.go")
-	if err != nil || len(paths) == 0 {
+	snippets, err := filepath.Glob("testdata/*/*.go")
+	if err != nil || len(snippets) == 0 {
 		t.Fatalf("no testdata: %v", err)
 	}
 	dirs := map[string][]string{}
-	for _, path := range paths {
+	for _, path := range snippets {
 		dirs[filepath.Dir(path)] = append(dirs[filepath.Dir(path)], filepath.Base(path))
 	}
-	m := load(t, imported(t, paths)...)
-	r := rule{pkg: "dlm/snippet", why: "it is below everything", ours: []string{api}, theirs: []string{protobuf}, pure: true}
+	m := load(t, imported(t, snippets)...)
+	r := rule{pkg: "dlm/snippet", layer: layer{imports: paths{api, protobuf}, why: "it is below everything"}, pure: true}
 	for dir, names := range dirs {
 		t.Run(filepath.Base(dir), func(t *testing.T) {
 			abs, err := filepath.Abs(dir)
@@ -157,7 +160,7 @@ func TestLayersBite(t *testing.T) {
 		refused   string // part of the message; "" = allowed
 	}{
 		{"dlm/core", api, ""},
-		{"dlm/core", stubs, "must not import"},
+		{"dlm/core", api + "/dlmv1grpc", "must not import"},
 		{"dlm/core", "dlm/wal", "must not import"},
 		{"dlm/core", grpc, "must not import"},
 		{"dlm/core", "os", "shell"},
@@ -177,7 +180,8 @@ func TestLayersBite(t *testing.T) {
 		{"dlm/client", "dlm/client/engine", ""},
 		{"dlm/client", "dlm/core", "server along"},
 		{"dlm/client/engine", "dlm/client", "must not import"},
-		{"dlm/netsim", api, "must not import"},
+		{"dlm/netsim", "dlm/replica", "must not import"},
+		{"dlm/replica", "dlm/internal/steady", "function of its arguments"},
 		{"dlm/sim", "dlm/grpcserver", "must not import"},
 		{"dlm/sim", "dlm/client", "must not import"},
 		{"dlm/sim", "io", ""},
@@ -188,7 +192,8 @@ func TestLayersBite(t *testing.T) {
 		{"dlm/sim/runner", "os", ""},
 		{"dlm/cmd/server", "dlm/grpcserver", ""},
 		{"dlm/cmd/server", "dlm/replica", "thin"},
-		{"dlm/cmd/test_goal1", "dlm/sim", ""},
+		{"dlm/cmd/dlm/internal/cli/exit", supervisor, "runs a job"},
+		{"dlm/cmd/dlm/internal/command/job", supervisor, ""},
 		{api, grpc, "out of the core"},
 	} {
 		r, ok := ruleFor(c.pkg)

@@ -2,6 +2,7 @@ package architecture
 
 import (
 	"maps"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -102,5 +103,20 @@ func TestFolderCycleIsFound(t *testing.T) {
 	want := []string{"dlm/b/high imports dlm/c", "dlm/c imports dlm/d", "dlm/d imports dlm/b/low"}
 	if got := g.cycle(); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// TestInternalNamesAreUnique keeps a name such as probe from meaning several things.
+func TestInternalNamesAreUnique(t *testing.T) {
+	byName := map[string]string{}
+	for _, p := range load(t).packages {
+		if !strings.Contains(p.ImportPath, "/internal/") {
+			continue
+		}
+		name := filepath.Base(p.ImportPath)
+		if other, isTaken := byName[name]; isTaken {
+			t.Errorf("%s has the same name as %s", p.ImportPath, other)
+		}
+		byName[name] = p.ImportPath
 	}
 }

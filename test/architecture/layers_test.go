@@ -40,24 +40,22 @@ func importAllowed(r rule, path string) (what, why string) {
 	if path == lazy {
 		path = "regexp" // it only postpones the compilation
 	}
-	name := strings.TrimSuffix(strings.TrimPrefix(r.pkg, "dlm/"), "/...")
+	name := strings.TrimPrefix(r.pkg, "dlm/")
 	first, _, _ := strings.Cut(path, "/")
+	isStandard := !isOurs(path) && !strings.Contains(first, ".")
+	forbidden := fmt.Sprintf("%s must not import %s", name, path)
+	impure := fmt.Sprintf("%s runs in the simulator and must not import %s", name, path)
 	switch {
-	case r.pure && r.except[path] != "":
+	case !isStandard && !r.packages.cover(path) && !r.imports.cover(path):
+		return forbidden, r.why
+	case path == supervisor && !jobRunners.cover(r.pkg):
+		return forbidden, "only what runs a job needs its supervisor"
+	case !r.pure || r.except[path] != "" || slices.Contains(pureStd, path):
 		return "", ""
-	case r.pure && !isOurs(path) && impureReasons[path] != "" && !slices.Contains(pureStd, path):
-		return fmt.Sprintf("%s runs in the simulator and must not import %s", name, path), impureReasons[path]
-	case isOurs(path):
-		if !allowed(r.ours, path) {
-			return fmt.Sprintf("%s must not import %s", name, path), r.why
-		}
-	case strings.Contains(first, "."):
-		if !allowed(r.theirs, path) {
-			return fmt.Sprintf("%s must not import %s", name, path), r.why
-		}
-	case r.pure && !slices.Contains(pureStd, path):
-		return fmt.Sprintf("%s runs in the simulator and must not import %s", name, path),
-			"it is not known to behave as a function of its arguments; if it does, add it to pureStd"
+	case impureReasons[path] != "":
+		return impure, impureReasons[path]
+	case !deterministic.cover(path) && !pureLibraries.cover(path):
+		return impure, "it is not known to behave as a function of its arguments; if it does, add it to purity_rules_test.go"
 	}
 	return "", ""
 }
