@@ -15,7 +15,7 @@ import (
 	"dlm/test/kit/rig"
 )
 
-// runFleet measures the service that the first argument names. The flags of test/perf/fleet follow.
+// runFleet measures the service that the first argument names. The flags of test/kit/fleet follow.
 func runFleet(ctx context.Context, args []string) error {
 	services := map[string]fleet.Service{"dlm": fleet.DLM, "etcd": etcdFleet}
 	if len(args) == 0 || services[args[0]] == nil {

@@ -51,7 +51,7 @@ const usage = `usage: bench all|java|document|peers|profile|failover|latency [fl
   document  regenerate the plot and the pages from the saved results
   peers     measure all services in turns, and write the results, a plot and a page
   profile   measure where dlm spends its time, and add that to the page
-  fleet     measure whether thousands of clients keep their locks; see test/perf/fleet
+  fleet     measure whether thousands of clients keep their locks
   failover  measure how long clients of dlm and etcd get no lock when the leader fails
   latency   measure the time that a lock adds to a request, on three members at one -rtt
 `

@@ -52,7 +52,7 @@ jobs:
           distribution: temurin
           java-version: 25
           cache: maven
-      - run: make --keep-going sdktest javatest
+      - run: make test SUITE='sdk java'
 
   # A job of its own, so that a new advisory does not hide the results of the tests.
   vulnerabilities:

@@ -1,4 +1,4 @@
-// The peer's server, to be built by `make bench-peers`. A module of its own: the load generator needs none of this.
+// The peer's server, to be built by `make bench-all`. A module of its own: the load generator needs none of this.
 module dlm/bench/etcdserver
 
 go 1.27.0

@@ -231,7 +231,7 @@ func TestDocument(t *testing.T) {
 			t.Fatal(err)
 		}
 		if string(got) != want {
-			t.Errorf("%s is not what its results make: run make bench-document", path)
+			t.Errorf("%s is not what its results make: see bench/README.md to regenerate it", path)
 		}
 	}
 	if report, _ := LoadReport(dir); report != nil {

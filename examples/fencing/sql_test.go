@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// make sqltest checks the same, and more, on PostgreSQL and MariaDB.
+// make test SUITE=sql checks the same, and more, on PostgreSQL and MariaDB.
 func TestSQLiteTellsStaleFromUnchangedAndMissing(t *testing.T) {
 	db, err := sql.Open("sqlite", filepath.Join(t.TempDir(), "db"))
 	if err != nil {

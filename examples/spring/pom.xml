@@ -79,7 +79,7 @@
   </build>
 
   <profiles>
-    <!-- `make frameworktest` runs the tests, on both versions of Spring Boot. -->
+    <!-- `make test SUITE=framework` runs the tests, on both versions of Spring Boot. -->
     <profile>
       <id>lint</id>
       <activation>

@@ -15,7 +15,7 @@ var (
 	shortByDefault  = regexp.MustCompile(`"dlm/test/kit/(testsize|seeded)"`)
 )
 
-// No test may be missed by both `make test` and `make slowtest`, and the former samples every package.
+// No test may be missed by both `make test` and `make test SUITE=slow`, and the former samples every package.
 func TestMarksOfSlowTests(t *testing.T) {
 	for _, p := range load(t).packages {
 		quick, slow := 0, 0
@@ -28,7 +28,7 @@ func TestMarksOfSlowTests(t *testing.T) {
 				case isTest:
 					quick++
 				case isMarked:
-					t.Errorf("%s: make slowtest misses a call of package testsize outside a test function", path)
+					t.Errorf("%s: make test SUITE=slow misses a call of package testsize outside a test function", path)
 				}
 			}
 		}

@@ -20,7 +20,7 @@ var acceptedChanges = []string{}
 // Programs written against the Go packages of the last release still compile.
 func TestGoAPI(t *testing.T) {
 	if !*release {
-		t.Skip("this compiles the packages of the last release: make compattest")
+		t.Skip("this compiles the packages of the last release: make test SUITE=compat")
 	}
 	apicheck := filepath.Join(t.TempDir(), "apicheck")
 	gobuild.Command{Dir: "../../tools"}.Build(t, apicheck, "./apicheck")

@@ -12,12 +12,12 @@ import (
 	"dlm/test/kit/rig"
 )
 
-var arm64 = flag.Bool("arm64", false, "test the programs of make static, under scripts/with-arm64")
+var arm64 = flag.Bool("arm64", false, "test the programs in bin/linux-ARCH, under scripts/with-arm64")
 
 // The programs for arm64 work, and share clusters, data directories and backups with those for amd64.
 func TestARM64(t *testing.T) {
 	if !*arm64 {
-		t.Skip("this needs an emulator: make platformtest")
+		t.Skip("this needs an emulator: make test SUITE=platform")
 	}
 	amd, arm := static(t, "amd64", elf.EM_X86_64), static(t, "arm64", elf.EM_AARCH64)
 	t.Run("commands", func(t *testing.T) { script(t, serve(t, arm), arm, commands) })
@@ -26,7 +26,7 @@ func TestARM64(t *testing.T) {
 	t.Run("one server to amd64", func(t *testing.T) { moveServer(t, arm, amd) })
 }
 
-// static returns the directory in which make static has built dlm and server.
+// static returns the directory in which make has built dlm and server.
 func static(t *testing.T, arch string, machine elf.Machine) string {
 	dir, err := filepath.Abs("../../bin/linux-" + arch)
 	if err != nil {

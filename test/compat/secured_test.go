@@ -21,7 +21,7 @@ var libraries = flag.Bool("libraries", false, "build the last release's librarie
 // goes back, and is upgraded for good. Jobs of that release's dlm and libraries keep their holds.
 func TestSecuredUpgrade(t *testing.T) {
 	if !*libraries {
-		t.Skip("this builds the libraries of the last release: make releasetest")
+		t.Skip("this builds the libraries of the last release: make test SUITE=install")
 	}
 	last, commit := lastRelease(t)
 	tree := checkout(t, commit)

@@ -61,7 +61,7 @@ type engine struct {
 
 func newEngine(t *testing.T) *engine {
 	if !*deploy {
-		t.Skip("this needs root and Buildah: make deploytest")
+		t.Skip("this needs root and Buildah: make test SUITE=deploy")
 	}
 	e := &engine{T: t, dir: t.TempDir(), address: map[string]string{}}
 	const buildah = `buildah --root $PWD/storage --runroot $PWD/run --storage-driver vfs`

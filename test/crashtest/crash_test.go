@@ -16,7 +16,7 @@ func buildServer(t *testing.T) string {
 	return path
 }
 
-// A slice of `make crashtest`.
+// A slice of `make test SUITE=crash`.
 func TestCrash(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var out bytes.Buffer

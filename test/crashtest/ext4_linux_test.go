@@ -55,7 +55,7 @@ func TestPowerCutsOnExt4(t *testing.T) {
 // takes seconds, so it runs only with -cuts.
 func TestPowerCutsOnExt4InReusedSegments(t *testing.T) {
 	if *powerCuts == 0 {
-		t.Skip("pass -cuts=N, as make disktest does")
+		t.Skip("pass -cuts=N, as make test SUITE=disk does")
 	}
 	server := filepath.Join(t.TempDir(), "server")
 	gobuild.Build(t, server, "dlm/cmd/server")

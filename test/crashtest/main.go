@@ -7,7 +7,7 @@
 //   - tokens grow strictly over all grants of all rounds (G3)
 //   - no session is lost (an outage lengthens leases), and every call is answered (G9, L1)
 //
-// `make crashtest N=200` builds and runs it. It prints what it did; the last line is PASS or FAIL and why.
+// `make test SUITE=crash N=200` builds and runs it. It prints what it did; the last line is PASS or FAIL and why.
 package main
 
 import (

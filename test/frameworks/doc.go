@@ -1,5 +1,5 @@
 // Package frameworks runs three copies of an application against three servers, while copies are
-// killed or cut off and the cluster's leader dies: `make frameworktest`. The Spring application
+// killed or cut off and the cluster's leader dies: `make test SUITE=framework`. The Spring application
 // also goes through an outage of all servers, and through rolling deploys.
 //
 // A copy gets the variables DLM_SERVER, COPY (0 to 2) and RECORDS. It runs its jobs frequently, and

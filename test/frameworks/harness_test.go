@@ -25,7 +25,7 @@ const (
 
 func skipUnlessEnabled(t *testing.T) {
 	if !*enabled {
-		t.Skip("run make frameworktest")
+		t.Skip("run make test SUITE=framework")
 	}
 }
 

@@ -134,7 +134,7 @@ func TestPublishedCopy(t *testing.T) {
 	})
 	t.Run("checks", func(t *testing.T) {
 		sh(t, clone, nil, `. scripts/goenv
-			make protocheck
+			scripts/protosums | diff api/proto.sums -
 			go test -vet=off ./test/architecture
 			go test -vet=off ./test/mutants -run TestPatchesApply`)
 	})

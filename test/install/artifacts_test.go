@@ -31,7 +31,7 @@ type bundle struct{ file, platform, prefix string }
 
 func TestArtifacts(t *testing.T) {
 	if *platforms == "" {
-		t.Skip("this needs bin/artifacts: make artifacttest")
+		t.Skip("this needs bin/artifacts: make test SUITE=artifact")
 	}
 	ask := func(script string) string { return strings.TrimSpace(sh(t, "../..", nil, script)) }
 	a := artifacts{

@@ -41,7 +41,7 @@ func newStubProject(t *testing.T) stubProject {
 	p.write("tools/buf/go.mod", "require (\n\tgithub.com/bufbuild/buf v1.2.3 // indirect\n)\n")
 	p.write(".gitignore", "bin\n")
 	p.write("test/compat/libraries/8.10/commit", "1234567\n")
-	for _, name := range []string{"bin/make", "bin/go", ".ci/run", ".ci/install"} {
+	for _, name := range []string{"bin/make", "bin/go", ".ci/run", ".ci/install", "scripts/idlejobs"} {
 		p.write(name, stubTool)
 	}
 	p.commit()
@@ -97,14 +97,14 @@ func TestReleaseResumes(t *testing.T) {
 	_, report, _ := strings.Cut(out, "These have failed")
 	p.requireAll(report, "conformance.failed.log", "memory.failed.log")
 	p.requireAll(out, "make release: not yet passed in this clone: libraries memory\n")
-	p.requireAll(first, "-libraries=8.10\n", "make kubetest\n")
+	p.requireAll(first, "-libraries=8.10\n", "make test SUITE=kube\n")
 	if regexp.MustCompile("make (sim|wholecluster|mutants|regressions|bench)").MatchString(first) {
 		t.Errorf("a release must neither search nor measure, but called:\n%s", first)
 	}
 
 	out, second := p.run(0, "scripts/release; ls bin/release/*/artifacts")
 	p.requireAll(out, "make release: 9.1.0 has passed all steps", "SHA256SUMS")
-	p.requireAll(second, "make conformance\n", "make memory\n")
+	p.requireAll(second, "make conformance\n", "make test SUITE=memory\n")
 	if strings.Count(second, "\n") != 2 {
 		t.Errorf("it must repeat only what failed, but called:\n%s", second)
 	}
@@ -126,12 +126,13 @@ func TestSearchContinuesAfterAFix(t *testing.T) {
 	p := newStubProject(t)
 	p.write("bin/sim", "#!/bin/sh\nmkdir -p sim/testdata/plans; echo \"$2\" >\"${3#-save=}\"; exit 1\n")
 	p.write("bin/failures", `go test ./sim -v -seed=3000070005
-    drawn_test.go:1: make wholecluster LEAD=1 SEEDS=70017-70017
+    drawn_test.go:1: make wholecluster FAMILY=Jobs SEEDS=70017-70017
 make wholecluster SEEDS=700-70018
 `)
 	const failing = "FAIL_AT='SEEDS=3000070001-|FAMILY=Jobs' THEN='cat bin/failures' scripts/release search"
 	_, first := p.run(1, failing)
 	p.requireAll(first, "make sim SEEDS=70001-71000\n", "FAMILY=Outages SEEDS=70001-70010 ", "JOBS=71001-71100 ", "make mutants")
+	p.requireAll(first, "make chaos DURATION=10m\n")
 	if !strings.HasSuffix(first, "make fuzz TIME=1m\n") {
 		t.Errorf("the fuzzers must come last, but it called:\n%s", first)
 	}
@@ -160,19 +161,19 @@ make wholecluster SEEDS=700-70018
 func TestReleaseSkipsOnlyWhatCIHasPassed(t *testing.T) {
 	p := newStubProject(t)
 	_, calls := p.run(0, "scripts/release libraries longtest")
-	p.requireAll(calls, "sdktest javatest\n", "-libraries=8.10\n", "-servers=8.10\n", "make longtest\n")
+	p.requireAll(calls, "SUITE=sdk java\n", "SUITE=slow race\n", "-libraries=8.10\n", "-servers=8.10\n", "make longtest\n")
 
 	p.commit()
 	_, calls = p.run(0, "scripts/release ci libraries longtest")
-	if strings.Contains(calls, "sdktest") || strings.Contains(calls, "make longtest\n") {
+	if strings.Contains(calls, "SUITE=") {
 		t.Errorf("it repeats a part of CI:\n%s", calls)
 	}
 }
 
 func TestReleaseEndsStepsThatHang(t *testing.T) {
 	p := newStubProject(t)
-	out, _ := p.run(1, "FAIL_AT=. THEN='exec sleep 3600' DEADLINE=1s scripts/release memory oidctest")
-	p.requireAll(out, "memory.failed.log): it has missed its deadline", "oidctest.failed.log): it has missed its deadline")
+	out, _ := p.run(1, "FAIL_AT=. THEN='exec sleep 3600' DEADLINE=1s scripts/release memory oidc")
+	p.requireAll(out, "memory.failed.log): it has missed its deadline", "oidc.failed.log): it has missed its deadline")
 }
 
 func TestReleasePassesAnInterruptOn(t *testing.T) {
@@ -181,12 +182,12 @@ func TestReleasePassesAnInterruptOn(t *testing.T) {
 		until grep -q "^State:.S" /proc/$PPID/status; do sleep 0.1; done # timeout is ready for signals
 		kill $RELEASE
 		while :; do sleep 0.1; done`
-	_, calls := p.run(130, "FAIL_AT=. THEN='"+interrupt+"' RELEASE=$$ exec scripts/release memory oidctest")
-	if !strings.HasSuffix(calls, "cleans up\n") || strings.Contains(calls, "oidctest") {
+	_, calls := p.run(130, "FAIL_AT=. THEN='"+interrupt+"' RELEASE=$$ exec scripts/release memory oidc")
+	if !strings.HasSuffix(calls, "cleans up\n") || strings.Contains(calls, "oidc") {
 		t.Errorf("it must wait for the step and start no other, but called:\n%s", calls)
 	}
 	_, calls = p.run(0, "scripts/release memory")
-	p.requireAll(calls, "make memory\n")
+	p.requireAll(calls, "make test SUITE=memory\n")
 }
 
 func TestReleaseNeedsAnUnchangedTree(t *testing.T) {
@@ -204,8 +205,8 @@ func TestReleaseNeedsAnUnchangedTree(t *testing.T) {
 
 func TestReleaseAcceptsTheStepsOfAllStages(t *testing.T) {
 	p := newStubProject(t)
-	out, _ := p.run(0, "scripts/release proto ci sim plans regressions releasetest longtest libraries disktest memory "+
-		"deploytest oidctest frameworktest kubetest mutants fuzz speed figures")
+	out, _ := p.run(0, "scripts/release proto ci sim plans regressions chaos packages longtest libraries disk memory "+
+		"deploy oidc framework kube mutants fuzz speed figures")
 	p.requireAll(out, "make search: 9.1.0 has passed all steps", "make measure: 9.1.0 has passed all steps")
 }
 
@@ -250,12 +251,12 @@ func TestReleaseRunsTheSlowHarnesses(t *testing.T) {
 	p := newStubProject(t)
 	p.write("bin/make", stubTool+"echo $SAY\n")
 	out, calls := p.run(1, "SAY=SKIPPED scripts/release")
-	if !strings.Contains(out, "disktest: FAILED") {
+	if !strings.Contains(out, "disk: FAILED") {
 		t.Errorf("skipped disk tests must not pass:\n%s", out)
 	}
-	for _, target := range []string{"disktest", "memory", "oidctest", "kubetest", "artifacttest", "platformtest"} {
-		if !strings.Contains(calls, "make "+target+"\n") {
-			t.Errorf("%s is not among the calls:\n%s", target, calls)
+	for _, suite := range []string{"cross", "disk", "memory", "oidc", "kube", "vm", "artifact", "platform"} {
+		if !strings.Contains(calls, "make test SUITE="+suite+"\n") {
+			t.Errorf("%s is not among the calls:\n%s", suite, calls)
 		}
 	}
 }

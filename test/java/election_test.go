@@ -14,7 +14,7 @@ import (
 
 func TestElectionPausesAndCampaignsAgain(t *testing.T) {
 	if !*enabled {
-		t.Skip("run make javatest")
+		t.Skip("run make test SUITE=java")
 	}
 	t.Parallel()
 	code := blocks(t, "java")

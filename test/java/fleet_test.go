@@ -17,7 +17,7 @@ func divides(code string) bool { return strings.Contains(code, "dlm.divide(") }
 
 func TestFleetWorksOnEveryPartitionAndLeaves(t *testing.T) {
 	if !*enabled {
-		t.Skip("run make javatest")
+		t.Skip("run make test SUITE=java")
 	}
 	t.Parallel()
 	code := blocks(t, "java")

@@ -42,7 +42,7 @@ func buildShop(t *testing.T) string {
 
 func TestModules(t *testing.T) {
 	if !*enabled {
-		t.Skip("run make javatest")
+		t.Skip("run make test SUITE=java")
 	}
 	s, modulePath := startSite(t), buildShop(t)
 	runShop := func(t *testing.T, java string, flags ...string) {

@@ -1,5 +1,5 @@
 // Package java uses the installed Java client as a new user does: from a Maven project outside the
-// checkout, which consists of the code in the client's README. Run it with `make javatest`.
+// checkout, which consists of the code in the client's README. Run it with `make test SUITE=java`.
 package java
 
 import (
@@ -171,7 +171,7 @@ func TestGradleNamesTheSameArtifactAsMaven(t *testing.T) {
 
 func TestReadme(t *testing.T) {
 	if !*enabled {
-		t.Skip("run make javatest")
+		t.Skip("run make test SUITE=java")
 	}
 	s, classPath := startSite(t), buildProject(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

@@ -34,7 +34,7 @@ const (
 func needHelm(t *testing.T) {
 	t.Helper()
 	if !*enabled {
-		t.Skip("run by 'make charttest'")
+		t.Skip("run by 'make test SUITE=chart'")
 	}
 	if _, err := exec.LookPath("helm"); err != nil {
 		t.Fatal("helm is not in PATH; install it from https://helm.sh or as conda-forge's kubernetes-helm")

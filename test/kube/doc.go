@@ -1,6 +1,6 @@
 // Package kube tests the Helm chart in deploy/helm/dlm.
 //
-// `make charttest` runs this package's tests, which need only helm. `make kubetest` runs the chart
+// `make test SUITE=chart` runs this package's tests, which need only helm. `make test SUITE=kube` runs the chart
 // on a real Kubernetes:
 //
 //	sandbox     a one-node Kubernetes that is isolated from the host

@@ -23,7 +23,7 @@ var deploy = flag.Bool("deploy", false, "run the tests, which need bin/server, b
 func needsPrometheus(t *testing.T) {
 	t.Helper()
 	if !*deploy {
-		t.Skip("this needs Prometheus: make deploytest")
+		t.Skip("this needs Prometheus: make test SUITE=deploy")
 	}
 	t.Parallel()
 }

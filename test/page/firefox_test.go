@@ -14,13 +14,13 @@ import (
 	"dlm/test/kit/rig"
 )
 
-var firefox = flag.Bool("firefox", false, "also open the page in Firefox, as make platformtest does")
+var firefox = flag.Bool("firefox", false, "also open the page in Firefox, as make test SUITE=platform does")
 
 // A team member imports the CA, signs in over TLS, watches locks change, and revokes a hold.
 // The demo then fills the other views.
 func TestFirefox(t *testing.T) {
 	if !*firefox {
-		t.Skip("run by make platformtest")
+		t.Skip("run by make test SUITE=platform")
 	}
 	ctx, tls := t.Context(), rig.MutualTLSIn(t.TempDir())
 	check(t, tls.Issue())

@@ -1,5 +1,5 @@
-// Package page tests the web page in Chromium, against real servers. `make pagetest` runs it, and
-// fails if Chromium or axe-core is missing. `make platformtest` runs its one test in Firefox.
+// Package page tests the web page in Chromium, against real servers. `make test SUITE=page` runs it, and
+// fails if Chromium or axe-core is missing. `make test SUITE=platform` runs its one test in Firefox.
 package page
 
 import (
@@ -16,7 +16,7 @@ import (
 	"dlm/test/kit/rig"
 )
 
-var enabled = flag.Bool("page", false, "run the tests, as make pagetest does")
+var enabled = flag.Bool("page", false, "run the tests, as make test SUITE=page does")
 
 var programs = gobuild.Shared{Packages: []string{"dlm/cmd/server", "dlm/test/demo"}}
 

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-var measure = flag.Bool("measure", false, "measure the page, as make benchpage does")
+var measure = flag.Bool("measure", false, "measure the page, as make measure does")
 
 const (
 	callers = 64
@@ -25,7 +25,7 @@ const (
 // it records the requests of one, and repeats those.
 func TestMeasure(t *testing.T) {
 	if !*measure {
-		t.Skip("run by make benchpage")
+		t.Skip("run by make measure")
 	}
 	c := startCluster(t, 1)
 	c.fill(100_000, 1000)

@@ -7,7 +7,7 @@ import (
 )
 
 func TestDrawnPartitions(t *testing.T) {
-	runPlans(t, partitionPlanOf, "make wholecluster PARTITIONS=1", 4, 40)
+	runPlans(t, partitionPlanOf, "make wholecluster FAMILY=Partitions", 4, 40)
 }
 
 func runStory(t *testing.T, p plan) {

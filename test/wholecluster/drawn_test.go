@@ -49,7 +49,7 @@ func TestRarePlans(t *testing.T) {
 
 func TestDrawnFleets(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, fleetPlanOf, "make wholecluster FLEETS=1", 1, 12)
+	runPlans(t, fleetPlanOf, "make wholecluster FAMILY=Fleets", 1, 12)
 }
 
 // In this plan, clients list a follower by its IP address, and the follower advertises its name.
@@ -62,7 +62,7 @@ func TestFleetWithTwoNamesForAMember(t *testing.T) {
 
 func TestDrawnOverloads(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, overloadPlanOf, "make wholecluster OVERLOADS=1", 1, 12)
+	runPlans(t, overloadPlanOf, "make wholecluster FAMILY=Overloads", 1, 12)
 }
 
 // TestHardOverloads runs an overload for each of the product's defenses.
@@ -109,7 +109,7 @@ func TestLargeFleet(t *testing.T) {
 
 func TestDrawnHTTP(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, httpPlanOf, "make wholecluster HTTP=1", 5, 60)
+	runPlans(t, httpPlanOf, "make wholecluster FAMILY=HTTP", 5, 60)
 }
 
 // Few HTTP plans repeat an acquire without a sequence while it waits, and others queue behind it.
@@ -125,12 +125,12 @@ func TestRepeatsWithoutSequence(t *testing.T) {
 }
 
 func TestDrawnRotations(t *testing.T) {
-	runPlans(t, rotationPlanOf, "make wholecluster ROTATIONS=1", 3, 10)
+	runPlans(t, rotationPlanOf, "make wholecluster FAMILY=Rotations", 3, 10)
 }
 
 func TestDrawnSlips(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, slipPlanOf, "make wholecluster SLIPS=1", 6, 20)
+	runPlans(t, slipPlanOf, "make wholecluster FAMILY=Slips", 6, 20)
 }
 
 func TestDrawnMistakes(t *testing.T) {
@@ -140,10 +140,10 @@ func TestDrawnMistakes(t *testing.T) {
 
 func TestDrawnSnapshots(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, snapshotPlanOf, "make wholecluster SNAPSHOTS=1", 6, 20)
+	runPlans(t, snapshotPlanOf, "make wholecluster FAMILY=Snapshots", 6, 20)
 }
 
-func TestDrawnJobs(t *testing.T) { runPlans(t, jobPlanOf, "make wholecluster LEAD=1", 6, 40) }
+func TestDrawnJobs(t *testing.T) { runPlans(t, jobPlanOf, "make wholecluster FAMILY=Jobs", 6, 40) }
 
 // TestIsolatedJob has no other jobs, so only the unfenced account can show that a lease is unsafe.
 func TestIsolatedJob(t *testing.T) {
@@ -161,7 +161,7 @@ func TestDrawnTight(t *testing.T) {
 	if *seedsFlag == "" && os.Getenv(childSeed) == "" {
 		t.Skip("needs -seeds")
 	}
-	runPlans(t, tightPlanOf, "make wholecluster TIGHT=1", 0, 0)
+	runPlans(t, tightPlanOf, "make wholecluster FAMILY=Tight", 0, 0)
 }
 
 // runPlans runs each plan in a process of its own. A panic in a server's or a client's goroutine cannot

@@ -10,7 +10,7 @@ import (
 
 func TestDrawnExpiry(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, expiryPlanOf, "make wholecluster EXPIRY=1", 3, 20)
+	runPlans(t, expiryPlanOf, "make wholecluster FAMILY=Expiry", 3, 20)
 }
 
 // With tokens of five minutes, clients wait for an hour and hold their locks for two.

@@ -8,5 +8,5 @@ import (
 
 func TestDrawnFull(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, fullPlanOf, "make wholecluster FULL=1", 1, 24)
+	runPlans(t, fullPlanOf, "make wholecluster FAMILY=Full", 1, 24)
 }

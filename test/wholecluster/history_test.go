@@ -11,7 +11,7 @@ import (
 
 func TestDrawnHistory(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, historyPlanOf, "make wholecluster HISTORY=1", 4, 30)
+	runPlans(t, historyPlanOf, "make wholecluster FAMILY=History", 4, 30)
 }
 
 func TestWorldRejectsWrongHistory(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 func TestDrawnOutages(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, outagePlanOf, "make wholecluster OUTAGES=1", 2, 20)
+	runPlans(t, outagePlanOf, "make wholecluster FAMILY=Outages", 2, 20)
 }
 
 // The leader takes two voters for dead, but they belong to the quorum that outlives its site.

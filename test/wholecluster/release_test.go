@@ -23,20 +23,20 @@ type family struct {
 
 // compared gives most seeds to the plans that are cheap, and in which jobs can stop.
 var compared = []family{
-	{test: "TestDrawnTight", variable: "TIGHT=1", share: 18, byChance: true},
-	{test: "TestDrawnJobs", variable: "LEAD=1", share: 12},
+	{test: "TestDrawnTight", variable: "FAMILY=Tight", share: 18, byChance: true},
+	{test: "TestDrawnJobs", variable: "FAMILY=Jobs", share: 12},
 	{test: "TestDrawnPlans", share: 12},
-	{test: "TestDrawnHTTP", variable: "HTTP=1", share: 2},
-	{test: "TestDrawnSnapshots", variable: "SNAPSHOTS=1", share: 1},
-	{test: "TestDrawnRotations", variable: "ROTATIONS=1", share: 1},
-	{test: "TestDrawnFleets", variable: "FLEETS=1", share: 1},
-	{test: "TestDrawnOverloads", variable: "OVERLOADS=1", share: 1},
-	{test: "TestDrawnStarvation", variable: "STARVATION=1", share: 1},
-	{test: "TestDrawnFull", variable: "FULL=1", share: 1},
-	{test: "TestDrawnSlips", variable: "SLIPS=1", share: 1},
-	{test: "TestDrawnOutages", variable: "OUTAGES=1", share: 1},
-	{test: "TestDrawnHistory", variable: "HISTORY=1", share: 2},
-	{test: "TestDrawnStorage", variable: "STORAGE=1", share: 6},
+	{test: "TestDrawnHTTP", variable: "FAMILY=HTTP", share: 2},
+	{test: "TestDrawnSnapshots", variable: "FAMILY=Snapshots", share: 1},
+	{test: "TestDrawnRotations", variable: "FAMILY=Rotations", share: 1},
+	{test: "TestDrawnFleets", variable: "FAMILY=Fleets", share: 1},
+	{test: "TestDrawnOverloads", variable: "FAMILY=Overloads", share: 1},
+	{test: "TestDrawnStarvation", variable: "FAMILY=Starvation", share: 1},
+	{test: "TestDrawnFull", variable: "FAMILY=Full", share: 1},
+	{test: "TestDrawnSlips", variable: "FAMILY=Slips", share: 1},
+	{test: "TestDrawnOutages", variable: "FAMILY=Outages", share: 1},
+	{test: "TestDrawnHistory", variable: "FAMILY=History", share: 2},
+	{test: "TestDrawnStorage", variable: "FAMILY=Storage", share: 6},
 }
 
 func familyOf(seed int) family {

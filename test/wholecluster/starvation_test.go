@@ -8,5 +8,5 @@ import (
 
 func TestDrawnStarvation(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, starvationPlanOf, "make wholecluster STARVATION=1", 1, 20)
+	runPlans(t, starvationPlanOf, "make wholecluster FAMILY=Starvation", 1, 20)
 }

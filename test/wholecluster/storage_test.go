@@ -12,7 +12,7 @@ import (
 
 func TestDrawnStorage(t *testing.T) {
 	testsize.Slow(t)
-	runPlans(t, storagePlanOf, "make wholecluster STORAGE=1", 8, 30)
+	runPlans(t, storagePlanOf, "make wholecluster FAMILY=Storage", 8, 30)
 }
 
 // In this plan, a follower lags behind compacted appends while the other one runs out of space.

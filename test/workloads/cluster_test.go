@@ -37,7 +37,7 @@ var packages = map[string]string{
 func need(t *testing.T, programs ...string) {
 	t.Helper()
 	if !*enabled {
-		t.Skip("run by 'make oidctest'")
+		t.Skip("run by 'make test SUITE=oidc'")
 	}
 	for _, program := range programs {
 		if _, err := exec.LookPath(program); err != nil {

@@ -39,7 +39,7 @@ func selects(arg string) bool {
 }
 
 // Quick reports whether this is the quick suite. Call it from the test function itself, not from a
-// helper: `make slowtest` runs the functions that call Quick or Slow.
+// helper: `make test SUITE=slow` runs the functions that call Quick or Slow.
 func Quick() bool { return testing.Short() && !selected }
 
 // Slow skips a test or subtest in the quick suite. A test is slow if it takes seconds, and quicker

@@ -1,4 +1,4 @@
-// Command holder is the application of `make kubetest`. It holds one lock and appends under it until
+// Command holder is the application of `make test SUITE=kube`. It holds one lock and appends under it until
 // it fails or is stopped, and prints a line for each round of checks that passed.
 //
 // With the argument "pause" it only waits, as the first process of every pod must.

@@ -8,7 +8,7 @@
 // kernel would kill it. With several members the load goes through a follower. Meanwhile a client
 // holds a lock, and must keep it.
 //
-// `make memory` builds and runs it. The last line is PASS or FAIL and why.
+// `make test SUITE=memory` builds and runs it. The last line is PASS or FAIL and why.
 package main
 
 import (

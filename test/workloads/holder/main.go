@@ -1,4 +1,4 @@
-// Command holder is the Go application of `make oidctest`. It prints its fencing token, holds the
+// Command holder is the Go application of `make test SUITE=oidc`. It prints its fencing token, holds the
 // lock $LOCK until its input ends, and takes a second lock before it releases the first.
 package main
 
