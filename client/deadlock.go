@@ -70,10 +70,10 @@ func (c *Client) FindDeadlock(ctx context.Context) (Deadlock, error) {
 // Sessions belong to one process if they have the same principal and their default labels name the
 // same program, host and process ID. A 'dlm lock' waits for the 'dlm lock' commands that are nested in it.
 //
-// CheckDeadlock assumes that a process which starts to wait while it holds a lock keeps that lock
-// until the wait ends. If another thread holds it, that thread may still break the cycle. That is
-// why the cluster never ends a deadlock on its own. Where the locks show that threads are involved,
-// or labels do not identify the processes, the report has a Doubt.
+// CheckDeadlock assumes that a process which starts to wait while it holds a lock keeps that lock until
+// the wait ends. If another thread holds it, that thread may still break the cycle. That is why the
+// cluster never ends a deadlock on its own. If the locks show that threads are involved, or labels do
+// not identify the processes, the report has a Doubt.
 func (c *Client) CheckDeadlock(ctx context.Context) (DeadlockReport, error) {
 	return checkDeadlock(ctx, c.Locks)
 }

@@ -17,7 +17,7 @@ import (
 type tokenRing struct {
 	byVersion map[int]string // lacks the newest until the source has been read
 	newest    int
-	refusal   error // the last one of the newest token, until that is accepted
+	refusal   error // the latest refusal of the newest token, until that token is accepted
 }
 
 // newTokenRing numbers fallback tokens as engine.Config.EarlierCredentials does.
@@ -39,7 +39,7 @@ func (r *tokenRing) tokenFor(d engine.Dial) string {
 	return token
 }
 
-// setToken takes what the token source has returned.
+// setToken records the token that the source has returned, as a new version if it has changed.
 func (l *loop) setToken(now time.Duration, token string) {
 	ring := &l.tokens
 	if before, known := ring.byVersion[ring.newest]; known && before != token {

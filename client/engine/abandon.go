@@ -8,9 +8,9 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A call can end without an answer, because its caller abandons it or its deadline passes. Its
-// request may take effect all the same. This file releases the locks and closes the sessions that
-// no caller will ever know about (G8).
+// A call can end without an answer, because its caller abandons it or its deadline passes. Its request
+// may take effect all the same. This file therefore releases the locks and closes the sessions that no
+// caller will ever know about (G8).
 
 // abandonedOpenWait is the least time for which the engine awaits the answer to an abandoned Open.
 const abandonedOpenWait = 30 * time.Second

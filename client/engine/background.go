@@ -11,10 +11,10 @@ import (
 // maxReleaseDelay bounds that wait. It is half of the promised millisecond, because timers fire late.
 const maxReleaseDelay = 500 * time.Microsecond
 
-// releaseDelay is the wait of all background releases that have yet to be sent.
+// releaseDelay is the delay that all unsent background releases share.
 type releaseDelay struct {
-	timer timer // armed while they wait
-	over  bool  // they no longer wait, so a further one does not either
+	timer timer // armed while releases are delayed
+	over  bool  // the delay has ended, so a further release is sent at once
 }
 
 func (d *releaseDelay) expire(*Engine, time.Duration, *timer) { d.over = true }

@@ -65,7 +65,7 @@ func (r *request) limited() bool {
 
 // start launches a call's request, or throttles it.
 func (e *Engine) start(r *request) {
-	r.passWaiters() // those that wait for the window count as in flight
+	r.passWaiters() // requests that wait for the window count as in flight
 	if !r.limited() || e.congestion.hasRoom() {
 		e.launch(r)
 		return

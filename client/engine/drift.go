@@ -21,7 +21,7 @@ func (e *Engine) changeDrift(ppm uint64) {
 			}
 		}
 	}
-	for i := range e.done { // their lease ends were computed with the old bound
+	for i := range e.done { // their LeaseEnd was computed with the old bound
 		d := &e.done[i]
 		if h := e.holdOf(d.Session, max(d.Answer.GetToken(), d.Again)); h != nil && d.LeaseEnd != 0 {
 			d.LeaseEnd = min(d.LeaseEnd, h.leaseEnd())

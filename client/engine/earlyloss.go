@@ -7,11 +7,13 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// earlyLosses are the tokens of a lock that were lost or released while a grant could still arrive. The
-// server reports no loss after the token's release, so only they keep such a grant from becoming a hold.
+// earlyLosses records the tokens of a lock that were lost or released while their grant could still
+// arrive. The server stops reporting a loss once the token is released, so only this record keeps a
+// late grant from becoming a hold.
 type earlyLosses struct {
 	losses []*dlmv1.Loss // in the order of their tokens
-	// evicted is the highest token for which there was no room. It and all lower ones count as lost.
+	// evicted is the highest token that was dropped from losses for lack of space. It and all lower
+	// tokens count as lost.
 	evicted uint64
 }
 
@@ -64,7 +66,7 @@ func (l *lock) rejectLateGrant(token uint64) {
 	}
 }
 
-// pruneEarlyLosses forgets them once no grant can arrive.
+// pruneEarlyLosses forgets the early losses once no grant can arrive.
 func (l *lock) pruneEarlyLosses() {
 	if len(l.extras.earlyLosses.losses) > 0 && !l.awaitsGrant() {
 		l.extras.earlyLosses = earlyLosses{}

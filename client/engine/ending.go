@@ -18,10 +18,10 @@ type endingFacts struct {
 	minimum, keepUntil time.Duration // the minimum hold time, and its end
 
 	outcomes []outcome  // at most one for each caller that has not unlocked the hold, oldest first
-	departed departures // the callers that have, while others went on
+	departed departures // callers that have unlocked the hold while others kept it
 
 	lost       dlmv1.Ending_Kind // why the engine has reported a loss; KIND_FINISHED if it has not
-	early      bool              // the hold ended here before keepUntil
+	early      bool              // the hold ended locally before keepUntil
 	handedOver bool
 }
 
@@ -37,8 +37,8 @@ type outcome struct {
 
 // departures sums up the outcomes of several callers.
 type departures struct {
-	loss       dlmv1.Ending_Kind // the latest
-	exitStatus *uint32           // the latest
+	loss       dlmv1.Ending_Kind // the latest loss
+	exitStatus *uint32           // the latest exit status
 	started    bool              // one of them has declared that its work had started
 }
 
@@ -49,7 +49,7 @@ const finished = dlmv1.Ending_KIND_FINISHED
 func (f *endingFacts) ending(users int) *dlmv1.Ending {
 	kind, keep := f.loss(users), time.Duration(0)
 	switch {
-	case f.handedOver: // the successor has the lock at once, so nothing can delay or keep it
+	case f.handedOver: // the successor already has the lock, so no delay applies
 		kind = finished
 	case kind == finished && f.early && f.started(users):
 		keep = f.minimum
@@ -61,8 +61,8 @@ func (f *endingFacts) ending(users int) *dlmv1.Ending {
 	return &dlmv1.Ending{Kind: kind, KeepNanos: uint64(keep), ExitStatus: status}
 }
 
-// loss returns why the hold is given up, or KIND_FINISHED. Callers that went on after another one's loss
-// can overrule it, by declaring their own outcomes.
+// loss returns why the hold is given up, or KIND_FINISHED. A loss of a departed caller counts only
+// until all remaining callers have declared their own outcomes.
 func (f *endingFacts) loss(users int) dlmv1.Ending_Kind {
 	if f.lost != finished {
 		return f.lost
@@ -124,7 +124,7 @@ func (f *endingFacts) take(user User) outcome {
 	return o
 }
 
-// depart records that a caller has unlocked the hold, while others go on.
+// depart records that a caller has unlocked the hold, while others keep it.
 func (f *endingFacts) depart(user User) {
 	o := f.take(user)
 	if kind := o.loss(); kind != finished {

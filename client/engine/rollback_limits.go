@@ -61,7 +61,8 @@ func (c *limitCheck) compare(index uint64, page []*dlmv1.Hold, more bool) {
 			c.readAfter(last)
 			return
 		case !h.changing():
-			// It has ended. If it was revoked, a renewal can still say so before that lease is over.
+			// The hold has ended. If it was revoked, a renewal can still report that before the old
+			// lease is over.
 			h.lowerDeadline(s.atReattach.deadline, index)
 		}
 	}

@@ -55,8 +55,9 @@ func (e *Engine) onWaitTimeout(c *call) {
 	e.complete(c, Completion{Session: c.session, Err: why})
 }
 
-// mayBeFreeInOutage reports whether a call must not fail as if its lock were busy, because nobody knows
-// that. Its grace or its deadline ends it instead.
+// mayBeFreeInOutage reports whether the client is disconnected, and so cannot know that the lock is
+// busy. The call must then not fail with a wait timeout. Its grace period or its deadline ends it
+// instead.
 func (s *session) mayBeFreeInOutage(a *dlmv1.Acquire) bool {
 	return s.e.cfg.WaitGrace > 0 && !s.e.Linked() && !s.holdsAny(a)
 }

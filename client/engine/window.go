@@ -93,9 +93,9 @@ func (s *session) admitWaiting() {
 	}
 }
 
-// probeWindow sends a keep-alive if the sequence numbers have run too far ahead of the server. They
-// may all belong to abandoned requests, and then no other answer would ever advance s.acked.
-// A keep-alive in flight then gets only the usual time, even if the leader may be slow.
+// probeWindow sends a keep-alive if the sequence numbers have run too far ahead of the server. They may
+// all belong to abandoned requests, and then no other answer would ever advance s.acked. A keep-alive
+// that is already in flight then gets only the usual timeout, even if the leader may be slow.
 func (s *session) probeWindow() {
 	switch r := s.keepAlive; {
 	case s.sequenceFits(s.windowLimit(classOrdinary)):

@@ -8,8 +8,9 @@ import (
 )
 
 // A connection authenticates once, and the client's credentials may change. The router numbers their
-// versions. A session remembers the version of its last request, which goes on working for it when
-// it has expired, or when the server cannot verify a newer one. So:
+// versions. The server remembers which version a session used for its last request. That version keeps
+// working for the session even after it has expired, or while the server cannot verify a newer one. The
+// rules are:
 //
 //  1. The link stays in use until the leader has accepted the newest version on another connection.
 //  2. The version of each link is kept until all sessions have been renewed with another.
@@ -30,26 +31,26 @@ const (
 	Unverified
 	// Rejected credentials are invalid or have expired.
 	Rejected
-	// Foreign credentials are valid, but a session belongs to another name.
+	// Foreign credentials are valid, but a session belongs to another principal.
 	Foreign
 )
 
 type credentials struct {
 	newest   int
-	verdict  Verdict // the last one on newest
+	verdict  Verdict // the latest verdict on the newest version
 	accepted []int   // the versions that a session may remember, the likeliest first
 	unused   []int   // see Router.Unused
 
 	replacement schedule // of dials that are to replace the link
-	hurried     bool     // the next of them has been brought forward
+	hurried     bool     // the next such dial has been brought forward
 	backoff     jitter.Backoff
 }
 
-// offer is the credentials of one connection.
+// offer describes the credentials that one connection presents.
 type offer struct {
 	version int
 	untried []int // the versions to dial with if this one is refused
-	hopeful bool  // some version outside of these has not been rejected
+	hopeful bool  // some other version than these has not been rejected
 }
 
 func without(versions []int, version int) []int {
@@ -177,8 +178,8 @@ func (r *Router) Denied(now time.Duration, verdict Verdict) {
 	r.hurry(now)
 }
 
-// NeedsNewest reports that new work has been refused because of its credentials. It returns whether
-// better ones are to be expected than a request had that began at the given time.
+// NeedsNewest reports that new work was refused because of its credentials. It returns whether a retry
+// can expect better credentials than the refused request had, which began at the given time.
 func (r *Router) NeedsNewest(now, began time.Duration) bool {
 	k := &r.credentials
 	switch {
@@ -213,7 +214,7 @@ func (r *Router) betterVersions() []int {
 	switch newest := r.credentials.newest; {
 	case r.state == Searching:
 	case r.link.denied && slices.Contains(r.credentials.accepted, newest):
-		return without(r.credentials.accepted, r.link.version) // in this order, each gets its turn
+		return without(r.credentials.accepted, r.link.version) // this order gives each version its turn
 	case r.link.denied:
 		return slices.Insert(without(r.credentials.accepted, r.link.version), 0, newest)
 	case r.link.version != newest && r.credentials.verdict != Foreign:
@@ -232,10 +233,10 @@ func (r *Router) replaceOutdatedLink(now time.Duration) {
 		p = r.endpoints[jitter.Uniform(r.rng, 0, time.Duration(len(r.endpoints)-1))]
 	}
 	r.openWith(now, p, false, better)
-	k.hurried, r.wake = false, now // to plan the next one
+	k.hurried, r.wake = false, now // so that Poll plans the next replacement
 }
 
-// acceptVersion takes the version of a new link.
+// acceptVersion records that the leader has accepted the version of a new link.
 func (r *Router) acceptVersion() {
 	k, version := &r.credentials, r.link.version
 	r.judge(version, unopposed)
@@ -251,8 +252,9 @@ func (r *Router) acceptVersion() {
 // isOutdated reports whether a connection has another version than the link.
 func (r *Router) isOutdated(c *conn) bool { return r.state != Searching && c.version != r.link.version }
 
-// forgetUnusedVersions applies rule 2. The link's first renewals do not count, because a request
-// from the previous link may have been logged after them.
+// forgetUnusedVersions drops the earlier versions once all sessions have been renewed with the link's
+// (rule 2). The link's first renewals do not count, because a request from the previous link may have
+// been logged after them.
 func (r *Router) forgetUnusedVersions() {
 	k := &r.credentials
 	if r.state != Searching && len(k.accepted) > 1 && r.host.RenewedSince(r.link.since+r.cfg.AttemptTimeout) {

@@ -12,7 +12,7 @@ import (
 const (
 	maxLearned   = 16 // servers
 	maxAddresses = 16 // of one name
-	// lookupFresh is how long a name is not looked up again.
+	// lookupFresh is how long the result of a name lookup is reused.
 	lookupFresh = time.Second
 )
 
@@ -20,14 +20,14 @@ const (
 // application in Config.Names ("listed"), or the leader in a hello ("learned"). It has one endpoint
 // until the caller reports what its name resolves to, and then one for each of those addresses.
 //
-// A learned address may lead nowhere from here, or to another cluster that uses the same addresses.
-// So nobody waits for it, and it counts only if it leads to the cluster that is already known.
+// A learned address may lead nowhere from here, or to another cluster that uses the same addresses. So
+// the router never waits for it, and uses it only if it leads to the cluster that is already known.
 type addressBook struct {
 	names     []string // of the servers, by number
-	listed    int      // how many of them are
+	listed    int      // how many of the names are listed, as opposed to learned
 	endpoints []*endpoint
 	members   []string // the addresses in the last hello, unless Config.ListedOnly
-	grouped   bool     // that hello named any
+	grouped   bool     // the last hello listed any members
 }
 
 // endpoint is one place to connect to.
@@ -36,14 +36,14 @@ type endpoint struct {
 	address    string // what the server's name resolved to; "" if it was not resolved
 	resolvedAt time.Duration
 
-	cluster []byte // the ID that it has shown since the last link failed
+	cluster []byte // the cluster ID that it has shown since the last link failed
 	met     bool   // it has answered at some time
 	failed  bool   // its last attempt failed, or is late
 	useless bool   // a probe has shown that it adds nothing to the present connections
 
-	check     schedule      // of probes
-	turn      uint64        // its last connection in the current search; 0 = none
-	restUntil time.Duration // the search does not dial it before
+	check     schedule      // when to probe it
+	turn      uint64        // the ID of its last connection in the current search; 0 = none
+	restUntil time.Duration // the search does not dial it before this time
 	backoff   jitter.Backoff
 }
 

@@ -13,7 +13,7 @@ import (
 // ID. Before the router trusts a new ID, it asks them all and waits briefly. Later it asks again
 // those that have not answered since the last link failed.
 
-// probeShare divides the attempt timeout, for the time that the answers are waited for.
+// The router waits for the answers for 1/probeShare of the attempt timeout.
 const probeShare = 10
 
 type identity struct {
@@ -73,7 +73,7 @@ func (r *Router) awaitsProbes(now time.Duration) bool {
 	return open && !r.reached(now, r.identity.waitUntil)
 }
 
-// trust takes the cluster ID of a new link, and reports whether it differs from the last one.
+// trust accepts the cluster ID of a new link, and reports whether it differs from the last one.
 func (r *Router) trust(c *conn) (isNew bool) {
 	id := append([]byte{}, c.hello.GetClusterId()...)
 	isNew = r.identity.cluster == nil || !bytes.Equal(r.identity.cluster, id)

@@ -17,7 +17,8 @@ const (
 	// lazyAnswer is how long a healthy server may stay silent: it holds keep-alives back for 100 ms
 	// to batch them, and then has to write them.
 	lazyAnswer = 300 * time.Millisecond
-	// maxFutile bounds how often the wait before a switch of routes doubles.
+	// maxFutile bounds how often the wait before a switch of routes doubles after switches that did not
+	// help.
 	maxFutile = 2
 )
 
@@ -57,7 +58,7 @@ func (r *Router) Timed(now, sent time.Duration) {
 	l.slowest, l.futile = max(took, l.slowest-l.slowest/8), 0
 }
 
-// Silence returns for how long the link has sent nothing although it was asked.
+// Silence returns how long the link has gone without a frame since a request was sent on it.
 func (r *Router) Silence(now time.Duration) time.Duration { return now - min(r.link.silentSince, now) }
 
 // SlowAnswer returns how long an answer may take because the leader is busy, rather than because a
@@ -72,8 +73,8 @@ func (r *Router) SlowAnswer() time.Duration {
 // Crowded reports whether the leader on the link has said that it has many clients.
 func (r *Router) Crowded() bool { return r.link.conn != nil && r.link.hello.GetCrowded() }
 
-// TurnedAway reports that the server cannot help. The router leaves it and returns true, unless it
-// knows of no other.
+// TurnedAway reports that the link's server cannot serve the client. The router drops the link and
+// returns true, unless it knows of no other server.
 func (r *Router) TurnedAway(now time.Duration, reason dlmv1.Reason) bool {
 	if r.state == Searching || !r.hasAlternatives() {
 		return false
@@ -84,7 +85,7 @@ func (r *Router) TurnedAway(now time.Duration, reason dlmv1.Reason) bool {
 
 func (r *Router) linksAt(p *endpoint) bool { return r.state != Searching && r.link.to == p }
 
-// heard takes any frame of the link, with its hello if it has one.
+// heard records that a frame has arrived on the link. h is the frame's hello, or nil.
 func (r *Router) heard(now time.Duration, h *dlmv1.Hello) {
 	l := &r.link
 	if r.state == Silent {
@@ -127,15 +128,16 @@ func (r *Router) watchLink(now time.Duration) {
 }
 
 // renewalIsOverdue reports whether a search must begin now to save an unanswered renewal. Until then,
-// any later frame vouches for the link, although the link may have broken since.
+// any frame that arrives after the renewal was sent counts as proof that the link works, although the
+// link may have broken since.
 func (r *Router) renewalIsOverdue(now time.Duration) bool {
 	deadline := r.host.RenewalDeadline()
 	return deadline != Never && r.reached(now, r.latestDial(demand{deadline: deadline}))
 }
 
-// isSuspect reports whether the link has been silent for twice the usual response time, or for a
-// third of the time to the deadline. A single server gets longer, because only a broken connection
-// could be helped.
+// isSuspect reports whether the link has been silent for twice the usual response time, or for a third
+// of the time to the deadline. A single server gets more time, because a new connection helps only if
+// the old one is broken.
 func (r *Router) isSuspect(now time.Duration) bool {
 	since := r.link.silentSince
 	if !r.reached(now, since+minSilence) {
@@ -148,10 +150,10 @@ func (r *Router) isSuspect(now time.Duration) bool {
 	return r.reached(now, since+min(2*r.latency.usual, (d.deadline-since)/3))
 }
 
-// slowSilence is a silence that the leader's recent response times do not explain.
+// slowSilence returns a length of silence that the leader's recent response times do not explain.
 func (r *Router) slowSilence() time.Duration { return 2 * max(minSilence, r.latency.slowest) }
 
-// patience is a silence that one lost message does not explain.
+// patience returns a length of silence that one lost message does not explain.
 func (r *Router) patience() time.Duration {
 	return max(r.cfg.AttemptTimeout*3/2, lazyAnswer, 2*r.latency.slowest)
 }
@@ -179,9 +181,10 @@ func (r *Router) choose(now time.Duration) {
 	}
 }
 
-// crowdedLeasePercent is how much of its lease a client has left when it turns to a crowded leader.
-// Leases are at 67% or more when a leader fails. The difference is the new leader's time to greet
-// everybody, which renewals would delay. The rest is for its backlog.
+// crowdedLeasePercent is how much of its lease an idle client has left when it switches to a new leader
+// with many clients. Leases are at 67% or more when a leader fails. The time down to this percentage is
+// for the new leader to greet all clients, which renewals would delay. The rest is for its backlog of
+// renewals.
 const crowdedLeasePercent = 40
 
 // letsOthersGoFirst reports whether a client that only renews still waits before it uses a new leader.
@@ -231,7 +234,7 @@ func (r *Router) outranks(now time.Duration, c *conn) error {
 	case !sameLeader && (newer || r.isAt(c.to, l.hello.GetNext())):
 		return fmt.Errorf("%w: %s is no longer the leader, and %s is", ErrUnavailable, old, next)
 	case !sameLeader && now-l.silentSince >= minSilence:
-		// The terms may say nothing: a restored cluster starts over.
+		// Do not compare the terms: those of a restored cluster start over.
 		return fmt.Errorf("%w: %s stopped responding, and another member leads", ErrUnavailable, old)
 	case r.state != Linked && r.reached(now, r.switchAt(c)):
 		return fmt.Errorf("%w: %s stopped responding, and the leader answers at %s", ErrUnavailable, old, next)

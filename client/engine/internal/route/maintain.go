@@ -7,7 +7,7 @@ import (
 	"dlm/client/engine/internal/jitter"
 )
 
-// Beside a working link, the router probes every endpoint about which it has an open question. One
+// While the link works, the router probes every endpoint whose role or cluster ID it does not know. One
 // mechanism thus opens standby connections, checks cluster IDs and finds the direct route.
 
 const (
@@ -16,7 +16,7 @@ const (
 	detourTime = time.Second
 	// shortLife is how many round trips such a client needs to connect, lock, unlock and leave.
 	shortLife = 16
-	// maxPause multiplies Config.BackoffMax, for the longest pause between two probes of an endpoint.
+	// The longest pause between two probes of an endpoint is maxPause times Config.BackoffMax.
 	maxPause = 15
 )
 
@@ -24,7 +24,7 @@ const (
 type schedule struct {
 	planned bool
 	at      time.Duration
-	pause   time.Duration // before the last one
+	pause   time.Duration // the pause before the last dial
 }
 
 func (s *schedule) plan(at time.Duration) { s.planned, s.at = true, at }
@@ -70,14 +70,16 @@ func (r *Router) wantsProbe(p *endpoint) bool {
 	return r.rank(p) >= 0 && !connected
 }
 
-// postponeMaintenance is called after a change of link. A fleet that has just moved is load enough.
+// postponeMaintenance is called after a change of link. Clients that have all just moved already load
+// the new leader enough.
 func (r *Router) postponeMaintenance() {
 	for _, p := range r.endpoints {
 		p.check.pause = maxPause * r.cfg.BackoffMax
 	}
 }
 
-// takeMembers takes what the link's hello says about the members.
+// takeMembers learns the members from the link's hello, and plans probes of the leader and its
+// announced successor.
 func (r *Router) takeMembers(now time.Duration) {
 	h := r.link.hello
 	r.grouped = len(h.GetMembers()) > 0
@@ -96,8 +98,8 @@ func (r *Router) takeMembers(now time.Duration) {
 	}
 }
 
-// detourEnd returns when to dial the leader directly. A new client far away does not wait: it would
-// outlast the wait anyway, and each request on the detour costs it a further round trip.
+// detourEnd returns when to dial the leader directly. A new, distant client does not wait: it would
+// still be running after the wait, and each request through the follower costs it an extra round trip.
 func (r *Router) detourEnd(now time.Duration) time.Duration {
 	l, wait := &r.link, r.jittered(detourTime)
 	isNew := r.search.former == nil && l.since == now && !l.stoodBy
@@ -108,7 +110,8 @@ func (r *Router) detourEnd(now time.Duration) time.Duration {
 	return now + wait
 }
 
-// standBy keeps a connection that a follower has answered, if that is of use.
+// standBy keeps a connection that a follower has answered as a standby, unless that member already has
+// one or its credentials are outdated.
 func (r *Router) standBy(c *conn) {
 	duplicate := r.has(func(o *conn) bool {
 		return o.phase == standby && o.hello.GetMemberId() == c.hello.GetMemberId()

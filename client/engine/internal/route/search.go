@@ -20,10 +20,10 @@ type search struct {
 	turns  bool      // some endpoint has had a turn
 
 	began       time.Duration
-	joinedQueue time.Duration // when a connection was last dialed that has joined a queue
-	dialed      bool          // since it began
-	forwarded   bool          // since it began, a follower with a standby connection was asked to forward
-	draw        uint64        // below drawSteps: where in their ranges this client's waits lie
+	joinedQueue time.Duration // when the latest connection that waits in a server's queue was dialed
+	dialed      bool          // the search has dialed
+	forwarded   bool          // the search has asked a follower with a standby connection to forward
+	draw        uint64        // random, below drawSteps; places this client's waits within their ranges
 }
 
 // beginSearch is called when the link has ended or fallen silent.
@@ -54,9 +54,10 @@ func (r *Router) attemptQueued(now time.Duration, c *conn) {
 func (r *Router) attemptFailed(now time.Duration, c *conn) {
 	p, resting := c.to, c.to.restUntil
 	p.failed = true
-	p.restUntil = c.dialedAt + r.restAfterFailure(p) // the time for which a follower held it counts
+	p.restUntil = c.dialedAt + r.restAfterFailure(p) // includes the time that a follower held it
 
-	// A slow refusal is a sign of load, so the connections that are still queued keep their time.
+	// A slow refusal is a sign of load, so the search keeps waiting for the connections that are still
+	// queued.
 	wasSlow := c.phase == queued && now-c.queuedAt >= r.cfg.AttemptTimeout/2
 	if wasSlow && r.isQueuedAt(p) {
 		p.restUntil = max(p.restUntil, resting)
@@ -135,7 +136,7 @@ func (r *Router) takeTurn(now time.Duration, c *conn) {
 	s, p := &r.search, c.to
 	p.turn, s.turns, s.dialed = c.id, true, true
 	s.forwarded = s.forwarded || !c.probe && r.standsByAt(p)
-	if r.isQueuedAt(p) { // one more is enough, whichever member it goes to
+	if r.isQueuedAt(p) { // one more queued connection is enough, to whichever member
 		s.joinedQueue = now
 	}
 	p.restUntil = now + r.jittered(r.restAfterDial(p))

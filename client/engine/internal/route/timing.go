@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// This file decides when a search dials. Slowness must not cause connections, but a broken route
-// must not cost a lease, and a client cannot tell the two apart. So it waits as long as it can:
+// This file decides when a search dials. A slow leader must not cause new connections, and a broken
+// route must not cost a lease, but a client cannot tell the two apart. So it waits as long as it can:
 //
 //	search begins          leader   followers        latestDial            Host.Deadline
 //	 |-----------------------|---------|-----------------|---- one attempt at ----|
 //	 |------------------------ spare time ---------------|     each endpoint
 //
-// The first rule always holds. The others end at latestDial.
+// Rule 1 always applies. The others can delay a dial only until latestDial.
 //
 //  1. Dials are a round trip apart, and each endpoint rests after an attempt.
 //  2. An idle client waits for a part of its spare time, which spreads a fleet over time.
@@ -53,7 +53,7 @@ func (r *Router) dialAt(p *endpoint, d demand) time.Duration {
 	}
 	earliest := max(p.restUntil, r.afterLastDial(d))
 	if r.isQueuedAt(p) && r.isMember(p) {
-		earliest = max(earliest, r.afterQueueTime(d)) // another connection there cannot be in time either
+		earliest = max(earliest, r.afterQueueTime(d)) // a further connection there would be too late as well
 	}
 	preferred := max(r.afterSilence(p, d), r.afterQueuedRoute(p, d))
 	return max(earliest, min(preferred, r.latestDial(d)))
@@ -169,7 +169,7 @@ func (r *Router) queueTime(at, least, deadline time.Duration) time.Duration {
 	return min(wait, max(least, (deadline-at)/2))
 }
 
-// waited returns how long this search had had its oldest queued connection at some time.
+// waited returns how long, at the given time, this search had waited for its oldest queued connection.
 func (r *Router) waited(at time.Duration) time.Duration {
 	if first := r.firstQueued(); first != nil {
 		return max(at-max(first.queuedAt, r.search.began), 0)
@@ -177,7 +177,7 @@ func (r *Router) waited(at time.Duration) time.Duration {
 	return 0
 }
 
-// restAfterDial returns how long an endpoint is left to accept a connection.
+// restAfterDial returns how long the search waits after a dial before it dials the same endpoint again.
 func (r *Router) restAfterDial(p *endpoint) time.Duration {
 	switch {
 	case r.identity.cluster == nil:
@@ -211,14 +211,14 @@ func (r *Router) backOff(p *endpoint) time.Duration {
 	return p.backoff.Next(r.rng, r.cfg.BackoffMin, r.cfg.BackoffMax)
 }
 
-// partOfSpare returns from least to most percent of the time between since and latestDial. A long
-// time is scaled down, so that the result is at most limit.
+// partOfSpare returns a random duration from least to most percent of the time between since and
+// latestDial. A long time is scaled down, so that the result is at most limit.
 func (r *Router) partOfSpare(since time.Duration, d demand, least, most int, limit time.Duration) time.Duration {
 	percent := min(max(r.latestDial(d)-since, 0)/100, limit/time.Duration(most))
 	return r.between(percent*time.Duration(least), percent*time.Duration(most))
 }
 
-// between returns the point of a range that this search has drawn.
+// between returns a point in a range, at the position that this search has drawn at random.
 func (r *Router) between(least, most time.Duration) time.Duration {
 	return least + (most-least)/drawSteps*time.Duration(r.search.draw)
 }
