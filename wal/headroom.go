@@ -25,7 +25,7 @@ const (
 	slotBytes = 6 * sectorSize
 )
 
-// What a data file takes at most besides its contents, and a thousandth of them for checksums.
+// The maximum overhead of one data file. Its checksums take another thousandth of its contents.
 const (
 	FileBytes  = 9 * sectorSize
 	FileInodes = 2
@@ -42,7 +42,7 @@ func headroom(segmentBytes int64) uint64 {
 // writes. Any goroutine may call it.
 func (s *Store) Expect(bytes uint64) { s.expected.Store(bytes) }
 
-// requireInodes returns ErrFull unless so many inodes are free.
+// requireInodes returns ErrFull unless the given number of inodes are free.
 func requireInodes(fsys vfs.FS, dir, what string, inodes uint64) error {
 	free, err := vfs.FreeInodes(fsys, dir)
 	if err == nil && free < inodes {
@@ -56,11 +56,11 @@ func shortestSegment(segmentBytes int64) int64 {
 	return max(roundUp(segmentBytes/4)+2*sectorSize, minSegmentBytes)
 }
 
-// fitSegment returns the size of a new segment, if so many bytes are available for it and the
+// fitSegment returns the size of a new segment, given the bytes that are available for it and the
 // headroom. other is the size of the segment before it. The result is 0 if none fits.
 func fitSegment(segmentBytes, available, other int64) int64 {
 	room, shortest := available-int64(headroom(segmentBytes)), shortestSegment(segmentBytes)
-	// Only a log of two segments can be compacted, so one must not take the space of both.
+	// Compaction needs a log of two segments, so one segment must not take the space of both.
 	if room < shortest || room+other < min(2*shortest, segmentBytes) {
 		return 0
 	}
@@ -68,7 +68,7 @@ func fitSegment(segmentBytes, available, other int64) int64 {
 	if size >= segmentBytes {
 		return segmentBytes
 	}
-	size -= segmentBytes / 8 // for appends that are under way, and the file system's own blocks
+	size -= segmentBytes / 8 // for appends in flight, and the file system's own blocks
 	return max(size-size%sectorSize, shortest)
 }
 
@@ -78,7 +78,8 @@ func freeBytes(fsys vfs.FS, dir string) (int64, error) {
 	return int64(min(free, 1<<60)), err
 }
 
-// nextSegmentSize is fitSegment for the next segment, of which so many bytes are already allocated.
+// nextSegmentSize is fitSegment for the next segment, given how many of its bytes are already
+// allocated.
 func (s *Store) nextSegmentSize(allocated int64) (int64, error) {
 	free, err := freeBytes(s.fs, s.dir)
 	return fitSegment(s.segmentBytes, free+allocated-int64(s.expected.Load()), s.activeBytes.Load()), err
@@ -97,7 +98,7 @@ func (s *Store) sizeNewSegment(minSize int64) (int64, error) {
 	return size, requireInodes(s.fs, s.dir, "a log segment", 1+segmentHeadroomInodes)
 }
 
-// requireFreeForLog returns ErrFull unless the log may grow by so many bytes.
+// requireFreeForLog returns ErrFull unless the log may grow by the given number of bytes.
 func (s *Store) requireFreeForLog(bytes int64) error {
 	free, err := s.fs.Free(s.dir)
 	need := uint64(bytes) + headroom(s.segmentBytes) + s.expected.Load()
@@ -107,15 +108,16 @@ func (s *Store) requireFreeForLog(bytes int64) error {
 	return err
 }
 
-// borrowHeadroom reports whether the headroom may lack so many bytes after a write to a data file,
-// because the preallocated segment can give them back. The log cannot be compacted until the appends
-// in it have reached their files.
+// borrowHeadroom reports whether a write to a data file may take the given number of bytes from the
+// headroom. It may if the preallocated segment can be shortened to give them back. This is needed
+// because the log cannot be compacted until its appends have reached their files.
 func (s *Store) borrowHeadroom(bytes uint64) bool {
 	next := cmp.Or(s.short.lastReserve(), s.next.Load())
 	if next == nil || fitSegment(s.segmentBytes, next.size, next.size) == 0 {
 		return false
 	}
-	// The estimate assumes the worst of each sidecar, so a few sectors do not cost the log its space.
+	// The estimate assumes the worst case for each sidecar, so do not shorten the segment for a few
+	// sectors.
 	if negligible := min(slotBytes, headroom(s.segmentBytes)/4); bytes > negligible {
 		next.owesHeadroom.Store(true) // before taken is read: restoreHeadroom uses the opposite order
 	}
@@ -134,7 +136,8 @@ func (s *Store) restoreHeadroom(next *nextSegment, minSize int64) (int64, error)
 	if err != nil {
 		return 0, err
 	}
-	// A program that has left no space for a snapshot would also take what the log gives up.
+	// If another program has left no space even for a snapshot, keep the segment's size. That program
+	// would also take any space that the log frees.
 	expected := s.expected.Load()
 	crowded := free > expected && free < expected+headroom(s.segmentBytes)
 	if !crowded && !next.owesHeadroom.Load() {
@@ -156,8 +159,8 @@ func (s *Store) requireFreeForFile() error {
 	return err
 }
 
-// requireFreeForData returns ErrFull unless the data files may grow by so many bytes. spare is what
-// is then free besides the headroom.
+// requireFreeForData returns ErrFull unless the data files may grow by the given number of bytes. spare
+// is what is then free besides the headroom.
 func (s *Store) requireFreeForData(what string, bytes uint64) (spare uint64, err error) {
 	free, err := s.fs.Free(s.dir)
 	need := bytes + headroom(s.segmentBytes)

@@ -59,7 +59,8 @@ func (r *recovery) copyToShortSegment(header segmentHeader) (activeSegment, erro
 	return r.copyFrames(header, header.sector(), 0, roundUp(r.opt.ShortBytes/4))
 }
 
-// copyInPlaceOfLeftovers is copyLastSegment with the space of what an interrupted recovery has left.
+// copyInPlaceOfLeftovers is copyLastSegment, but first frees the space of the files that an interrupted
+// recovery has left.
 func (r *recovery) copyInPlaceOfLeftovers() (activeSegment, error) {
 	err := r.fs.SyncDir(r.dir)
 	if err == nil {

@@ -82,7 +82,8 @@ func (h *shortSegments) requireAmpleForSpare(expected uint64) error {
 	return h.requireAmple(need)
 }
 
-// keepsSpaceThatIsShort reports whether the used files must go, given a new measurement of the disk.
+// keepsSpaceThatIsShort reports whether the dropped segments that are kept for reuse must be freed,
+// given a new measurement of the disk.
 func (h *shortSegments) keepsSpaceThatIsShort(free, inodes, expected uint64) bool {
 	if len(h.used) == 0 {
 		return false
