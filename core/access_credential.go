@@ -27,8 +27,8 @@ type KeyState uint8
 
 const (
 	KeyVerified KeyState = iota // also for any other credential
-	KeyMissing                  // it has fetched none of the issuer's keys yet
-	KeyRefused                  // none of the fetched keys has made the signature
+	KeyMissing                  // the leader has fetched none of the issuer's keys yet
+	KeyRefused                  // none of the fetched keys verifies the signature
 	KeyForeign                  // its audience or its issuer's address is no longer accepted
 )
 
@@ -40,7 +40,7 @@ type Credential struct {
 	UnixMillis uint64
 }
 
-// credential returns that of the request that is being applied.
+// credential returns the credential of the request that is being applied.
 func (c *Core) credential() Credential { return Credential{Caller: c.caller, UnixMillis: c.date()} }
 
 // Expiry returns when a caller's token expires, in Unix seconds, or 0 if it never does.

@@ -51,7 +51,8 @@ func (c *Core) checkStranger(by Credential) reject.Rejection {
 	return c.checkCurrent(by)
 }
 
-// Screen is Denied for a Credential. It also keeps strangers out of the log.
+// Screen is Denied for a Credential. It also rejects the callers that checkStranger keeps out of the
+// log.
 func (c *Core) Screen(by Credential, r *dlmv1.Request) *dlmv1.Answer {
 	s := c.sessions.byID[r.GetSession()]
 	if s != nil && s.who == by.Caller {
@@ -68,7 +69,7 @@ func (c *Core) Screen(by Credential, r *dlmv1.Request) *dlmv1.Answer {
 		return nil
 	}
 	if id := r.GetSession(); s == nil && id != 0 && id <= c.sessions.lastID {
-		f = c.sessions.whyGone(id) // its holder must learn that, and it never changes
+		f = c.sessions.whyGone(id) // the holder must learn this, and it is final
 	}
 	a := rejectKeyed(r, f)
 	if f.Reason != dlmv1.Reason_REASON_OVERLOADED {
@@ -135,7 +136,7 @@ func (c *Core) readsOwn(caller string, r *dlmv1.Read) bool {
 		if f, exists := c.File(op.ReadFile.GetFile()); exists {
 			return c.usesLock(caller, f.Lock)
 		}
-		return c.remembers(caller) // a holder may be about to create it
+		return c.remembers(caller) // a holder may be about to create the file
 	}
 	return false
 }

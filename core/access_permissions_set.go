@@ -174,7 +174,7 @@ func (c *Core) checkLockout(next *permission.Table) reject.Rejection {
 	case !next.Restricts && !c.Restricted():
 		return reject.Rejection{} // every client may operate, before and after
 	case who == "" && c.has(tokensNeedRules) && next.HasOperatorToken():
-		return reject.Rejection{} // without TLS nobody else could set the first rules, because a token cannot
+		return reject.Rejection{} // without TLS, nobody else could set the first rules: a token may not
 	case who == "" && c.has(tokensNeedRules):
 		return reject.Denied("you are not authenticated, so this change could lock out all operators; " +
 			"create an access token that does not expire, and give its name the operate permission")

@@ -36,8 +36,8 @@ func (c *Core) stuckHold(l *lock) *hold {
 // maxUnlistedMarks bounds the search for a failed try among the holds that a read does not list.
 const maxUnlistedMarks = 256
 
-// addFailedTry completes a lock's description for a read that asks for explanations. l may be nil.
-// A try marks only the newest hold, but the older ones were there too.
+// addFailedTry sets Holder.FailedTry for a read that asks for explanations. l may be nil. A failed try
+// marks only the newest hold, but the older holds blocked it too, so they get the same time.
 func (c *Core) addFailedTry(info *dlmv1.LockInfo, l *lock) {
 	if len(info.Holders) == 0 {
 		return
@@ -73,8 +73,8 @@ func (c *Core) addOwnFailedTries(listed []*dlmv1.Holder, l *lock) {
 	}
 }
 
-// lastMarkedHold returns the newest hold that a try has marked, or nil. It has the latest mark. The
-// search ends at the first of the listed holders.
+// lastMarkedHold returns the newest hold that a try has marked, or nil. That hold has the latest mark.
+// The search ends at the first of the listed holders.
 func (c *Core) lastMarkedHold(l *lock, listed []*dlmv1.Holder) *hold {
 	first, last := listed[0].Token, listed[len(listed)-1].Token
 	unlisted := 0

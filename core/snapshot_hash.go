@@ -11,7 +11,7 @@ const HashFormat = 6
 // sessions, locks and files. No decision depends on that order either. Each hold and each waiter is
 // added separately, because an Image may spread a lock over several records.
 //
-// It ignores the wording of recorded rejections; see message.
+// It ignores the wording of recorded rejections; see reject.Message.
 func (c *Core) Hash() uint64 {
 	e := &encoder{format: c.snapshotFormat()}
 	e.head(c)

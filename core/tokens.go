@@ -59,8 +59,8 @@ const (
 	fullGap = 1 << 48
 	// exactLimit is where a float64 stops holding every integer.
 	exactLimit = 1 << 53
-	// setByClock is less than the token of one o'clock on the first day of 1970. A lower counter was
-	// not set by a clock, and gets no gap.
+	// setByClock is less than the token that the clock gives at 01:00 on 1 January 1970. A lower
+	// counter was not set by a clock, and gets no gap.
 	setByClock = 1 << 32
 )
 

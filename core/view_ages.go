@@ -103,13 +103,14 @@ func (c *Core) openEndedHold(l *lock) *hold {
 	return l.holds.Last
 }
 
-// openEndedHoldFor is openEndedHold, but in a named pool only holds that an acquire could follow count.
+// openEndedHoldFor is openEndedHold, but in a named pool it counts only the holds whose slots the
+// acquire could use.
 func (c *Core) openEndedHoldFor(l *lock, asked *acquireOptions) (newest *hold) {
 	if l == nil || c.namedOf(l.name) == nil {
 		return c.openEndedHold(l)
 	}
 	n, d := c.namedOf(l.name), asked.demand()
-	if n.fits(d, c.occupied(l)) { // it has failed for a claim, or at another lock
+	if n.fits(d, c.occupied(l)) { // the try failed because of a waiter's claim, or at another lock
 		return nil
 	}
 	usable := n.usable(d)

@@ -154,7 +154,8 @@ func rank[T any](first []T, n int, item T, order func(x, y T) int) []T {
 
 func longestWaitFirst(x, y *lock) int { return cmp.Compare(x.waiters.First.id, y.waiters.First.id) }
 
-// longestQueueFirst breaks ties against the other ranking, or elections' standbys would fill both.
+// longestQueueFirst breaks ties in the reverse order of longestWaitFirst. Otherwise the standbys of
+// leader elections would fill both rankings.
 func longestQueueFirst(x, y *lock) int {
 	return cmp.Or(cmp.Compare(y.waiters.Len, x.waiters.Len), longestWaitFirst(y, x))
 }
