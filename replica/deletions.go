@@ -46,8 +46,8 @@ func (n *Node) anyMemberShort() bool {
 	return n.space.Short() || slices.ContainsFunc(sortedKeys(n.members.reports.received), short)
 }
 
-// keepsDeletedFiles reports whether it is up to this node to remove deleted files. In a cluster that is
-// so only if it has missed the checkpoint that followed the deletion.
+// keepsDeletedFiles reports whether this node must take a snapshot of its own to remove deleted files.
+// In a cluster, that is so only if it has missed the checkpoint that followed the deletion.
 func (n *Node) keepsDeletedFiles() bool {
 	deleted := n.core.DeletedFiles()
 	if n.hasPeers {

@@ -49,19 +49,20 @@
 //
 // The packages under internal each own a part of the node's state, and none of them knows Node.
 //
-//	frontend    client connections, pending requests, reads and watches, outgoing frames
-//	placement   which members vote, whether one may leave or lead, and when leadership moves
-//	failure     measured timeouts, which members respond, and when to campaign
-//	digest      comparison of lock table hashes; the source of a verified snapshot
-//	checkpoint  when all members take a snapshot for that comparison
-//	rollback    where tokens continue after a restart, and which members have entries that were lost
-//	handover    the steps of a leader that stops, and of its successor
-//	probe       the messages that show a stalled leader whether another member could commit
-//	files       the file goroutine's queue: writes, reads, repairs and removals of data files
-//	space       the disk's free space and level, and the requests that are refused for lack of it
-//	capacity    what the other members' disks have left for appends
-//	catchup     both sides of the transfer of a snapshot and of the data files' missing tails
-//	repair      the replacement of corrupt file blocks with another member's copy
+//	frontend     client connections, pending requests, reads and watches, outgoing frames
+//	placement    which members vote, whether one may leave or lead, and when leadership moves
+//	failure      measured timeouts, which members respond, and when to campaign
+//	divergence   comparison of lock table hashes; the source of a verified snapshot
+//	checkpoint   when all members take a snapshot for that comparison
+//	rollback     where tokens continue after a restart, and which members have entries that were lost
+//	handover     the steps of a leader that stops, and of its successor
+//	commitprobe  the messages that show a stalled leader whether another member could commit
+//	stall        when a leader reports that it cannot commit
+//	filequeue    the file goroutine's queue: writes, reads, repairs and removals of data files
+//	space        the disk's free space and level, and the requests that are refused for lack of it
+//	capacity     what the other members' disks have left for appends
+//	catchup      both sides of the transfer of a snapshot and of the data files' missing tails
+//	repair       the replacement of corrupt file blocks with another member's copy
 //
 // # Files, in reading order
 //
@@ -78,7 +79,7 @@
 //	report, health, ready           members' reports, the leader's view of their health, readiness
 //	roster                          the next member table, and the list for operators
 //	commithint                      how members without a leader learn of membership changes
-//	filetask, disk                  the calls into packages files and space
+//	filetask, disk                  the calls into packages filequeue and space
 //	snapshot, backup                incremental copies of the state
 //	shortlog                        early snapshots, and the entries that stay in memory despite them
 //	digests                         checkpoint entries, and the exchange of their hashes

@@ -65,7 +65,7 @@ func (n *Node) answerPing(from, ping uint64) {
 // ignored.
 func (n *Node) suspectLeader() {
 	if leader := n.Leader(); leader != raft.None && leader != n.detector.Leader() {
-		return // its successor has just been heard, which the detector learns with the next Ready
+		return // Raft has a new leader; the detector learns that with the next Ready
 	}
 	n.forgetLeader()
 	n.processReady()
@@ -82,8 +82,9 @@ func (n *Node) forgetLeader() {
 	_ = n.rn.ForgetLeader() // it cannot fail on a follower, and only followers have a leader to forget
 }
 
-// leaderChanged must be called before stopLeading. The followers of a starved leader may time out
-// before it hands over. It has the longest log then, and would win their election.
+// leaderChanged tells the failure detector of Raft's new leader. It must be called before stopLeading.
+// The followers of a starved leader may time out before it transfers leadership. It then has the
+// longest log and would win their election, so it abstains.
 func (n *Node) leaderChanged(leader uint64) {
 	n.detector.LeaderChanged(n.now, leader)
 	if n.leadsStarved() {

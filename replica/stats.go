@@ -24,7 +24,7 @@ type Stats struct {
 	Answers        Answers
 	// QuotaRefusals counts the "overloaded" responses that a request quota caused.
 	QuotaRefusals uint64
-	// TokenRefusals counts those that a JWT caused which is not accepted for new work.
+	// TokenRefusals counts the "overloaded" responses to JWTs that are not accepted for new work.
 	TokenRefusals uint64
 	// Snapshots counts the saved snapshots, and SnapshotIndex is the index of the last one.
 	Snapshots, SnapshotIndex uint64

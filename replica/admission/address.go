@@ -24,7 +24,8 @@ func MayAdvertise(self *Hello, atOwn, others []Answer) error {
 		if a.Peer == nil || isSelf(a) {
 			continue
 		}
-		// Besides this server's, a name may have an outdated IP address that is now another server's.
+		// Besides this server's IP address, the name may resolve to an outdated one that another server
+		// has now.
 		if !reachesSelf || sameAddress(self, a.Peer) {
 			return fmt.Errorf("another server answers at %v, which this server advertises: %s", a, copiedAddress)
 		}

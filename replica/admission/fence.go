@@ -103,7 +103,7 @@ func judgeOtherCluster(self *Hello, e Encounter) *Fence {
 		return fence(Conflict, alone+" and was started with --join, but %s belongs to another cluster, %x",
 			self.GetClusterId(), e.Where, peer.GetClusterId())
 	case !canYield(peer, e.Sent):
-		return nil // its wrong --join must not stop this server
+		return nil // the peer's wrong --join must not stop this server
 	case peer.GetNamed():
 		return fence(Conflict, alone+", but %s names it in --join "+
 			"and belongs to another cluster, %x, which takes precedence",

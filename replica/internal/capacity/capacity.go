@@ -19,12 +19,12 @@ type Amount struct{ Bytes, Inodes uint64 }
 // Plus returns the sum of two amounts.
 func (a Amount) Plus(b Amount) Amount { return Amount{a.Bytes + b.Bytes, a.Inodes + b.Inodes} }
 
-// Minus returns what is left of a after b, which is at least nothing.
+// Minus returns a minus b, but not less than zero.
 func (a Amount) Minus(b Amount) Amount {
 	return Amount{a.Bytes - min(a.Bytes, b.Bytes), a.Inodes - min(a.Inodes, b.Inodes)}
 }
 
-// InFiles returns what appends take in the data files, of which they create so many.
+// InFiles returns the space that appends take in the data files, given how many files they create.
 func InFiles(bytes, newFiles int) Amount {
 	return Amount{uint64(bytes + newFiles*wal.FileBytes), uint64(newFiles * wal.FileInodes)}
 }
@@ -95,15 +95,15 @@ func (l *Ledger) after(index uint64) int {
 	return at
 }
 
-// Report records that a member had so much room when it had applied an index. missing is how much
-// less its files took than the leader's do now.
+// Report records the room that a member had when it had applied an index. missing is how much less
+// space its files took then than the leader's take now.
 func (l *Ledger) Report(member, index uint64, room, missing Amount) {
 	then := l.total
 	if at := l.after(index); at < len(l.marks) {
 		then = l.marks[at].before
 	}
 	if index < l.compacted {
-		// The compacted appends are the part of what is missing that the later ones do not explain.
+		// The compacted appends are unknown. Estimate them as missing minus the later appends.
 		later := l.total.files.Minus(then.files)
 		room = room.Minus(missing.Minus(later))
 	}

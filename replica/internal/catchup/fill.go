@@ -9,7 +9,7 @@ import (
 	"dlm/wal"
 )
 
-// About the most that Writes returns at once, so that other work gets its turn on the disk.
+// The approximate limits of what Writes returns at once, so that other work gets its turn on the disk.
 const (
 	writeBytes = 4 << 20
 	writeFiles = 1024
@@ -27,8 +27,8 @@ type offer struct {
 	unverified bool
 }
 
-// Compare reports whether the decoded snapshot's files can follow from the member's own table. If not,
-// it rejects the source and abandons the download.
+// Compare reports whether the decoded snapshot's files could result from appends to those in the
+// member's own table. If not, it rejects the source and abandons the download.
 func (d *Download) Compare(now time.Duration, own *core.Core) bool {
 	var contradicted *core.FileRecord
 	d.table.EachFile(func(r core.FileRecord) {
@@ -83,7 +83,7 @@ func (d *Download) Load(now time.Duration, own *core.Core, room capacity.Amount)
 }
 
 // otherHistory returns the cause if the snapshot cannot follow from the member's own table. Unless a
-// majority stands behind the snapshot, it may be the source's table that is wrong.
+// majority has confirmed the snapshot, it may be the source's table that is wrong.
 func (d *Download) otherHistory() Cause {
 	if !d.confirmed() {
 		return Undecided
@@ -91,18 +91,19 @@ func (d *Download) otherHistory() Cause {
 	return OwnHistory
 }
 
-// confirmed reports whether a majority stands behind the snapshot.
+// confirmed reports whether a majority has confirmed the snapshot.
 func (d *Download) confirmed() bool {
 	soleVoter := slices.Equal(d.snap.Voters, []uint64{d.source}) && len(d.snap.ConfState().GetVotersOutgoing()) == 0
 	return !d.unverified || soleVoter
 }
 
-// reject records a contradiction, and has the source avoided for ten times as long as it has wasted.
+// reject records a contradiction. The source is then avoided for ten times as long as the download has
+// wasted.
 func (d *Download) reject(now time.Duration, file string, cause Cause) {
 	d.contradiction = &Contradiction{Source: d.source, File: file, Cause: cause}
 	wasted := now - d.beganAt
 	if cause == Unfinished {
-		wasted = now - d.firstPassAt // the source may be sound
+		wasted = now - d.firstPassAt // the source may be correct
 	}
 	if d.avoidUntil == nil {
 		d.avoidUntil = map[offer]time.Duration{}
@@ -133,7 +134,7 @@ func (d *Download) Writes(now time.Duration) (writes []Write) {
 	if d.phase != filling || d.writing {
 		return nil
 	}
-	usable := true // the source
+	usable := true // false once the source is rejected
 	for bytes := uint64(0); usable && bytes < writeBytes && len(writes) < writeFiles && d.nextHasArrived(); {
 		p := d.pulls[0]
 		d.pulls, bytes = slices.Delete(d.pulls, 0, 1), bytes+p.bytes

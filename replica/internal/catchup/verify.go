@@ -79,15 +79,15 @@ type staged struct {
 //
 //	the whole file   its first bytes        verdict
 //	mismatches                              the source is bad
-//	matches          differ from the own    the histories differ
-//	matches          equal the own          the file is right; an earlier source was bad
+//	matches          differ from ours       the histories differ
+//	matches          equal ours             the file is right; an earlier source was bad
 type transfer struct {
 	want       core.FileRecord
 	own        prefix
 	got        prefix
 	fromStart  bool // the first pass begins at offset 0
 	secondPass bool
-	differs    bool // the second pass has met other first bytes than the member's
+	differs    bool // the second pass has found that the file's first bytes differ from the member's
 }
 
 // newTransfer continues after the bytes that earlier downloads have staged, if they can be verified.

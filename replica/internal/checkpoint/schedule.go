@@ -105,8 +105,8 @@ func (s *Schedule) MemberBehind(now time.Duration, full bool) {
 // Downloading reports whether a member may be downloading a snapshot.
 func (s *Schedule) Downloading(now time.Duration) bool { return now < s.downloadUntil }
 
-// Want asks for a checkpoint, because no member has a snapshot to offer. It leaves the previous
-// request twice the time that a snapshot takes.
+// Want asks for a checkpoint, because no member has a snapshot to offer. It does nothing until the
+// previous request has had twice the time that a snapshot takes.
 func (s *Schedule) Want(now, snapshotTime time.Duration) {
 	if now >= s.wantedAt+max(s.wantEvery, 2*snapshotTime) {
 		s.wanted, s.wantedAt = true, now

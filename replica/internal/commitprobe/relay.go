@@ -5,9 +5,10 @@
 //
 //	leader --> candidate ==> witness --> candidate --> leader        ==> is padded like an entry
 //
-// If the leader has already moved in vain, the probe also carries the end of the candidate's log. A
-// witness with a newer log would win the election instead. It then pads its own hop, and sends a
-// second copy by way of the leader. A member forwards a probe only if it could write an entry.
+// If the leader has already transferred leadership without success, the probe also carries the end of
+// the candidate's log. A witness with a newer log would win the election instead. It then pads its own
+// hop, and sends a second copy by way of the leader. A member forwards a probe only if it could write
+// an entry.
 package commitprobe
 
 import (

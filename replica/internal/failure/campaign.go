@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// A second election follows when votes are split, or when a campaign begins while the votes of
-// another one are on their way. Three rules prevent both:
+// A second election follows when votes are split, or when a campaign begins while the votes of another
+// one are in flight. Three rules prevent both:
 //
 //  1. The voters campaign in turns, a round trip apart.
 //  2. A member that grants a pre-vote or a vote waits for that election's result. So does a
 //     candidate, which has voted for itself, and a leader that has stepped down.
-//  3. If the pre-votes of two members with equal logs cross, the lower ID prevails. It asks for
-//     votes only once its rival has answered, because that may already have a quorum of pre-votes.
+//  3. If the pre-vote requests of two members with equal logs cross, the lower ID prevails. It asks for
+//     votes only once its rival has answered, because the rival may already have a quorum of pre-votes.
 //
 // A member waits for another, or prevails over it, once per term. Otherwise a member that can
 // send but not receive would keep all others from campaigning. One that crashes in each of its
@@ -48,9 +48,9 @@ type vacancy struct {
 	votes      int           // the elections in which it has voted
 
 	hadTurn   bool
-	openUntil time.Duration  // its pre-vote requests are on their way until then
-	withdrawn bool           // it has given way since its last turn
-	settled   []leadership   // the rivals that it has given way to or prevailed over, by term
+	openUntil time.Duration  // its pre-vote requests count as in flight until then
+	withdrawn bool           // it has yielded to a rival since its last turn
+	settled   []leadership   // the rivals that it has yielded to or prevailed over, by term
 	votesFor  map[uint64]int // its votes, by candidate
 	rivals    []uint64       // those that it has prevailed over since its last pre-vote request
 	answered  []uint64       // the members that have answered that request
@@ -77,7 +77,7 @@ func (d *Detector) rank() (rank int) {
 	return rank
 }
 
-// turn is the time that a pre-vote takes. It involves no disk.
+// turn returns the time that a round of pre-votes takes. Pre-votes involve no disk.
 func (d *Detector) turn() time.Duration { return campaignGap + d.farthest(d.vacancy.former) }
 
 // CampaignAt returns the time of the next campaign, if one is scheduled.
@@ -118,7 +118,7 @@ func (d *Detector) Campaigned(now time.Duration) {
 }
 
 // Prevails reports whether to ignore the pre-vote request of a rival whose log is as long as this
-// member's. The rival is about to receive this member's request, and will give way.
+// member's. The rival is about to receive this member's request, and will yield.
 func (d *Detector) Prevails(now time.Duration, rival, term uint64) bool {
 	v := &d.vacancy
 	campaigning := d.leader == 0 && now < v.openUntil && !v.withdrawn
@@ -146,7 +146,7 @@ func (d *Detector) AwaitsRival(now time.Duration) bool {
 // RivalDeadline returns the time from which AwaitsRival is false.
 func (d *Detector) RivalDeadline() time.Duration { return d.vacancy.openUntil }
 
-// GrantedPreVote records that this member supports a rival, and gives way to it.
+// GrantedPreVote records that this member supports a rival, and yields to it.
 func (d *Detector) GrantedPreVote(now time.Duration, rival, term uint64) {
 	switch v := &d.vacancy; {
 	case d.leader != 0:
@@ -177,7 +177,7 @@ func (d *Detector) Voted(now time.Duration, candidate uint64) {
 	d.vacancy.votesFor[candidate]++
 }
 
-// awaitCandidate is await, unless the candidate keeps failing.
+// awaitCandidate calls await, but does not extend a running wait for a candidate that keeps losing.
 func (d *Detector) awaitCandidate(now time.Duration, candidate uint64) {
 	v := &d.vacancy
 	keepsFailing := candidate != d.self && v.votesFor[candidate] >= maxSupport
@@ -219,8 +219,8 @@ func (d *Detector) mayWriteVotes(now time.Duration) bool {
 }
 
 // electionSync returns the sync time that an election must allow for. A slow disk that no quorum needs
-// must not delay the next attempt. It counts once several elections have failed, because the quick
-// voters may be unable to reach each other.
+// must not delay the next attempt. The slowest disk counts only after several elections have failed,
+// because the quick voters may be unable to reach each other.
 func (d *Detector) electionSync(now time.Duration) time.Duration {
 	v := &d.vacancy
 	sync := d.quickestQuorum(now, v.former)

@@ -12,7 +12,8 @@ const (
 	// leastUsage is the CPU time per second below which no load explains a delay. The smallest
 	// servers that are tested under overload get 50 ms.
 	leastUsage = 20 * time.Millisecond
-	// A server is also starved if it was prompt while it used usageDrop times as much as it does now.
+	// A server also counts as starved if it recently had no delay while it used usageDrop times as much
+	// CPU time as it does now.
 	usageDrop = 3
 	// promptDelay is the longest delay of a prompt server.
 	promptDelay = 20 * time.Millisecond
@@ -26,12 +27,13 @@ type Usage struct {
 	prompt   samples   // CPU time per second, in recent windows without a delay
 	promptAt time.Duration
 
-	// stop is a recent time for which the process has not run. Sampled delays tend to miss it, because
-	// a sample begins while the process runs.
+	// stop is the length of a recent period in which the process did not run, and counts until
+	// stopUntil. Sampled delays tend to miss such a period, because a sample begins while the process
+	// runs.
 	stop, stopUntil time.Duration
 	wait            time.Duration // see Wait
 
-	judged  time.Duration // the wait to which starved applies
+	judged  time.Duration // the value of wait when starved was last decided
 	starved bool
 }
 

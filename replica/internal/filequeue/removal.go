@@ -14,8 +14,8 @@ type removalState struct {
 	next    *Removal // for the next file task
 	running bool     // a Removal is queued or running
 	covered uint64   // Core.DeletedFiles when all of them were last removed
-	// index is the highest that a removal was based on. An older snapshot lacks some of its files,
-	// so other members cannot download it.
+	// index is the highest log index that a removal was based on. An older snapshot lists files that
+	// are gone, so other members cannot download it.
 	index uint64
 }
 

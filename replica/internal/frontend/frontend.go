@@ -97,7 +97,7 @@ func (p Proposal) HasBulk() bool {
 }
 
 // OrphanedBytes returns the size of the batch's requests whose connections have all ended. An Abandon
-// has none, and does not count: a successor would repeat it.
+// has no connection, but does not count, because a successor would repeat it.
 func (f *Frontend) OrphanedBytes(p Proposal) (bytes int) {
 	isLive := func(conn uint64) bool { return f.conns.live[conn] != nil }
 	for _, r := range p.requests {

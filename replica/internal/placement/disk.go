@@ -56,8 +56,8 @@ func (l *Latency) Usual() time.Duration {
 	return known[(len(known)-1)/2]
 }
 
-// LongWrite is the duration from which a single write matters: it may be the beginning of a stall
-// on all members, which the leader must hear of before it takes its own for the only one.
+// LongWrite is the duration from which a single write is reported. It may be the beginning of a stall
+// on all members. The leader must learn of that before it concludes that only its own disk is stalled.
 const LongWrite = 100 * time.Millisecond
 
 // Current returns Usual, unless a long write is pending or has just ended.

@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	// A disk must be worse for persistence before leadership moves. A slow one must also finish
-	// persistentWrites meanwhile, because old measurements say nothing about an idle disk.
+	// The leader's disk must be worse than the others' for the time persistence before leadership
+	// moves. A slow disk must also finish persistentWrites writes meanwhile, because old measurements
+	// say nothing about an idle disk.
 	persistence      = 3 * time.Second
 	persistentWrites = 5
 	// writeWaits is how often a write may wait for a processor, on its way to the disk and back.
@@ -55,15 +56,15 @@ type Monitor struct {
 	worse    streak
 	starving starvation
 
-	halvings  int           // of thinLink
-	blockedAt time.Duration // when it was last halved
+	halvings  int           // how often thinLink has been halved
+	blockedAt time.Duration // when thinLink was last halved
 
 	blockedIn, blockedAfter uint64 // the term and the applied index of the last move as Blocked
 	blockedBytes            int    // Log.Bytes at that move
 
-	cooldown    time.Duration // the length of the last one
+	cooldown    time.Duration // the length of the last cooldown
 	cooldownEnd time.Duration
-	movedIn     uint64 // the term in which it began
+	movedIn     uint64 // the term in which that cooldown began
 }
 
 // Service is a member's record under one leader.
@@ -77,7 +78,7 @@ type Service struct {
 type streak struct {
 	running bool
 	since   time.Duration
-	writes  int // the leader's count at that time
+	writes  int // the leader's number of writes when the period began
 }
 
 // Tick is called by the leader of a term once per tick, and returns where leadership should go. If
@@ -107,8 +108,8 @@ func (m *Monitor) Tick(now, tick time.Duration, term uint64, v *View, log Log) M
 	return m.outclassed(now, v, log)
 }
 
-// countService counts ticks and not time, so that a leader that was frozen blames nobody for it. A
-// member that lags but advances is not out of service: it may only be slow.
+// countService counts ticks and not time, so that a pause of the leader does not count against the
+// members. A member that lags but advances is not out of service: it may only be slow.
 func (m *Monitor) countService(tick time.Duration, v *View) {
 	service := map[uint64]Service{}
 	for _, id := range slices.Concat(v.Voters, v.Learners) {
@@ -167,7 +168,7 @@ func (m *Monitor) outclassed(now time.Duration, v *View, log Log) Move {
 // mayMove reports whether the cooldown allows a move, and if so begins the next one.
 func (m *Monitor) mayMove(now time.Duration, v *View) bool {
 	if m.movedIn == m.term {
-		return true // the last attempt has failed
+		return true // a retry of this term's failed attempt
 	}
 	if m.coolingDown(now, v) {
 		return false
@@ -183,7 +184,7 @@ func (m *Monitor) coolingDown(now time.Duration, v *View) bool {
 
 func (m *Monitor) beginCooldown(now time.Duration) {
 	if now > m.cooldownEnd+4*maxCooldown {
-		m.cooldown = 0 // the last move had another cause
+		m.cooldown = 0 // the last move was long ago and had another cause
 	}
 	m.cooldown = min(max(2*m.cooldown, minCooldown), maxCooldown)
 	m.cooldownEnd, m.movedIn = now+m.cooldown, m.term

@@ -6,22 +6,24 @@ import (
 	"time"
 )
 
-// A leader is stalled while its log makes no progress, whatever the reason. It gives way only on
-// evidence that a quorum of the others can do better, so leadership stays put when none can:
+// A leader is stalled while its log makes no progress, whatever the reason. It transfers leadership
+// only on evidence that a quorum of the others can do better. There are two kinds of evidence:
 //
 //  1. They have acknowledged its whole log, and only its own disk is missing.
-//  2. A probe has travelled from one of them to the rest and back, the way that entries would.
+//  2. A probe has travelled from one of them to the rest and back, along the path that entries would
+//     take.
 
 const (
-	// minStall is how long a leader waits for its own disk, and probeEvery how long for the others.
-	// TCP retransmits a lost packet twice within the latter.
+	// minStall is how long a leader waits for its own disk, and probeEvery is how long it waits for the
+	// others before it probes. TCP retransmits a lost packet twice within the latter.
 	minStall   = 500 * time.Millisecond
 	probeEvery = time.Second
 	// thinLink is the bandwidth, in bytes per second, at which large entries are given time to
 	// arrive. A successor's links may be as thin, so each recent move of this member halves it.
 	thinLink    = 256 << 10
 	maxHalvings = 4
-	// minOrphaned usually outlasts a client's change of route, during which it is disconnected too.
+	// minOrphaned is how long Log.Orphaned must last before it counts. That is usually longer than a
+	// client's change of route, during which the client is disconnected too.
 	minOrphaned = time.Second
 )
 
@@ -50,9 +52,9 @@ func (l Log) NeedsEntry(now time.Duration) bool {
 	return l.Busy && l.Applied == l.Last && now-l.Begun >= max(LongWrite, slowFactor*l.Latency.Usual())
 }
 
-// writing reports whether the latest write may still finish in time, or has. An entry can wait for
-// two such writes. That makes the disk slow but not stalled, so the cooldown applies to it. A tick can
-// come between the end of a write and the application of its entries, so Busy does not matter.
+// writing reports whether the latest write began less than minStall ago. An entry can wait for two such
+// writes in a row. The disk is then slow but not stalled, so the cooldown applies. Busy does not
+// matter, because a tick can come between the end of a write and the application of its entries.
 func (l Log) writing(now time.Duration) bool { return now-l.Begun < minStall }
 
 // Route is the way of a probe: from the leader to a candidate, to a witness, and back the same way.
@@ -61,7 +63,7 @@ type Route struct{ Candidate, Witness uint64 }
 // stall is a period in which the leader has work to do, and applies no entry.
 type stall struct {
 	applied  uint64
-	length   time.Duration // counted in ticks, so that a leader that was frozen blames nobody
+	length   time.Duration // counted in ticks, so that a pause of the leader does not count
 	probedAt time.Duration // the length at the last round of probes; 0 = there was none
 	returned []Route       // the probes that have come back since
 	tried    []uint64      // the successors that have not taken over
@@ -103,8 +105,8 @@ func (m *Monitor) Probes(v *View, log Log) (due []Route) {
 	return due
 }
 
-// MovedInVain reports whether this member gave way as Blocked in an earlier term, and leads again. Only
-// then must a probe also show that the election's winner could commit.
+// MovedInVain reports whether this member gave up leadership as Blocked in an earlier term, and leads
+// again. Only then must a probe also show that the election's winner could commit.
 //
 // Entries that were applied meanwhile may only have been small enough for a path that drops large packets.
 // So they count only if the stalled requests are orphaned, so that nobody will repeat them.
@@ -121,8 +123,9 @@ func (m *Monitor) MovedInVain(now time.Duration, v *View) bool {
 	return m.blockedIn != 0 && m.blockedIn < m.term
 }
 
-// Undelivered returns how much this member could not deliver when it gave way as Blocked, or 0 after a
-// cooldown. Clients repeat those requests, so it would have to deliver as much if it led again.
+// Undelivered returns how many bytes this member could not replicate when it gave up leadership as
+// Blocked, or 0 after a cooldown. Clients repeat those requests, so it would have to replicate as much
+// if it led again.
 func (m *Monitor) Undelivered(now time.Duration) (bytes int) {
 	if now >= m.blockedAt+minCooldown {
 		return 0
@@ -130,7 +133,7 @@ func (m *Monitor) Undelivered(now time.Duration) (bytes int) {
 	return m.blockedBytes
 }
 
-// HasMoved reports whether this member has given way as Blocked in the current term.
+// HasMoved reports whether this member has given up leadership as Blocked in the current term.
 func (m *Monitor) HasMoved() bool { return m.blockedIn == m.term }
 
 // Returned records that a probe with the given label has come back.
@@ -172,7 +175,8 @@ func (m *Monitor) stalled(now time.Duration, v *View, log Log) Move {
 	return Move{s.successor(v, able), Blocked}
 }
 
-// successor gives each candidate a turn, the best one first. That one may not hear the leader.
+// successor returns the best candidate that has not been tried yet. Each gets a turn, because the best
+// one may not receive the leader's messages.
 func (s *stall) successor(v *View, candidates []uint64) uint64 {
 	untried := slices.DeleteFunc(slices.Clone(candidates), func(id uint64) bool { return slices.Contains(s.tried, id) })
 	if len(untried) == 0 {

@@ -3,7 +3,7 @@ package placement
 import "time"
 
 const (
-	// starvedDelay is the least wait for a processor for which a starved leader gives way.
+	// starvedDelay is the least wait for a processor for which a starved leader transfers leadership.
 	starvedDelay = 100 * time.Millisecond
 	// starvedGap is the longest interruption of one period of starvation. The delay is only sampled,
 	// and some samples fall within a time slice.
@@ -37,6 +37,6 @@ func (m *Monitor) starved(now time.Duration, v *View, log Log) Move {
 	return Move{v.best(prompt), Starved}
 }
 
-// Starving reports whether the leader of a term is starved while others could do better. It should
-// then neither ask for their patience, nor compete with them if they depose it.
+// Starving reports whether the leader of a term is starved while others could do better. It should then
+// neither ask them to extend their timeouts, nor compete with them if they depose it.
 func (m *Monitor) Starving(term uint64) bool { return term == m.term && m.starving.running }

@@ -2,9 +2,9 @@
 // as virtual machine snapshots. A server cannot tell such a copy from its latest state, so the
 // cluster treats every restart as a possible rollback.
 //
-// Committed entries can only be lost in an election in which a member with an older copy votes.
-// So a leader that a restarted member has elected, be it the leader itself, moves the token counter
-// up to the wall clock. A member counts as restarted until it has applied a batch of a running
+// Committed entries can only be lost in an election in which a member with an older copy votes. So if
+// any of a leader's votes, including its own, came from a restarted member, the leader moves the token
+// counter up to the wall clock. A member counts as restarted until it has applied a batch of a running
 // leader. That leader has raised the counter, if it had to, with its first batch.
 //
 // The time is the latest that a majority of the voters has reached, so a minority of wrong clocks
@@ -77,7 +77,7 @@ func (e *Election) Floor(voters int, lastToken uint64) (floor uint64, certain bo
 	switch {
 	case latest-earliest <= sameMillis:
 		return core.FirstToken(earliest), true
-	case core.FirstToken(earliest) <= lastToken: // the counter has seen a later time
+	case core.FirstToken(earliest) <= lastToken: // the counter is already beyond the earlier clock
 		return core.FirstToken(latest), false
 	}
 	return core.FirstToken(min(latest, earliest+maxLeadMillis)), false

@@ -9,7 +9,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// This file describes a member's last applied batch, and compares another member's with the own log.
+// This file describes a member's last applied batch, and compares another member's description with
+// this member's log.
 
 // History returns the description of this member's state to attach to a Raft message, for the
 // recipient's MayStep. It is nil for most messages.
@@ -19,7 +20,7 @@ func (g *Guard) History(m *raftpb.Message) *dlmv1.PeerHistory {
 	case raftpb.MessageType_MsgAppResp:
 		applied := g.host.AppliedTerm()
 		follows := g.current && applied == m.GetTerm()
-		if follows || applied > m.GetTerm() { // a former leader may rightly lack later entries
+		if follows || applied > m.GetTerm() { // a former leader may legitimately lack later entries
 			return nil
 		}
 	default:

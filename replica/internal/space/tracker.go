@@ -111,7 +111,7 @@ func (s *Tracker) RetryDue(now time.Duration) bool { return s.level != OK && now
 // Available returns what is free beyond the reserve.
 func (s *Tracker) Available(d Demand) capacity.Amount { return s.above(s.Reserve(d)) }
 
-// Lacks reports whether less is free than the reserve and so many more bytes.
+// Lacks reports whether the free space is below the reserve plus the given bytes.
 func (s *Tracker) Lacks(d Demand, bytes uint64) bool {
 	return s.measured && s.free < s.Reserve(d).Bytes+bytes
 }
@@ -215,7 +215,7 @@ func (s *Tracker) Watch(d Demand, retry, stopped bool) {
 }
 
 // segmentAwaitsSnapshot reports whether the next segment would come out of the reserve, although a
-// snapshot can free an old one in time. Appends that are on their way may need that reserve.
+// snapshot can free an old one in time. Appends in flight may need that reserve.
 func (s *Tracker) segmentAwaitsSnapshot(d Demand) bool {
 	need := s.Reserve(d).Bytes
 	if d.HasPeers {
