@@ -20,7 +20,8 @@ type Passage struct {
 // Step says what happened to a message.
 type Step int
 
-// The steps. The first is always StepSent; each copy then has one more, unless a Break or the end of the run comes before.
+// The steps. The first is always StepSent; each copy then has one more, unless a Break or the end of
+// the run comes before.
 const (
 	StepSent      Step = iota
 	StepDelivered      // to a process

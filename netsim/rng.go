@@ -2,8 +2,8 @@ package netsim
 
 import "time"
 
-// RNG is one stream of randomness (splitmix64). Streams with different labels are independent: what one consumer draws
-// does not move what the others get.
+// RNG is one stream of randomness (splitmix64). Streams with different labels are independent: what one
+// consumer draws does not change what the others get.
 type RNG struct{ state uint64 }
 
 // NewRNG derives a stream from a seed and labels.

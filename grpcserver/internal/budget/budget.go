@@ -186,7 +186,7 @@ func (r *Reservation) growTo(bytes int) bool {
 	return true
 }
 
-// Release gives the bytes back. It may be called again.
+// Release returns the bytes to the budget. It may be called again.
 func (r *Reservation) Release() {
 	if r == nil {
 		return

@@ -34,8 +34,8 @@ func (b bySize) of(bytes int) *Budget {
 	return b.large
 }
 
-// Share returns the size of one budget in a process that may use so many bytes. Decoding and
-// encoding copy a message up to four times, and the lock table needs memory too.
+// Share returns the size of one budget in a process that may use the given number of bytes. Decoding
+// and encoding copy a message up to four times, and the lock table needs memory too.
 func Share(memory int64) int { return int(min(max(memory/24, 8<<20), 64<<20)) }
 
 // NewSet returns budgets of the size that [Share] has returned.

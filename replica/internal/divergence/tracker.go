@@ -38,8 +38,8 @@ type Tracker struct {
 	agreedLen int // the most hashes in agreed
 }
 
-// New returns the tracker of member self. If checkpoints come up to frequency times as often as
-// usual, it keeps so many more agreed hashes, so that a member that lags still compares its own.
+// New returns the tracker of member self. If checkpoints come up to frequency times as often as usual,
+// it keeps that many times more agreed hashes, so that a member that lags still compares its own.
 func New(self uint64, frequency int) *Tracker {
 	return &Tracker{self: self, heard: map[uint64]history{}, agreedLen: frequency * historyLen}
 }

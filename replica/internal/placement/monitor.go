@@ -13,8 +13,9 @@ const (
 	persistentWrites = 5
 	// writeWaits is how often a write may wait for a processor, on its way to the disk and back.
 	writeWaits = 4
-	// After a move away from a slow disk or from starvation, no leader makes another for a cooldown. It doubles with
-	// each of a member's moves, in case the leader's own work is what slows disks down.
+	// After a move away from a slow disk or from starvation, no leader makes another during a cooldown.
+	// The cooldown doubles with each of a member's moves, in case the leader's own work is what slows
+	// disks down.
 	minCooldown = 30 * time.Second
 	maxCooldown = 8 * time.Minute
 	// Grace is how long a voter may be out of service before a spare takes its vote. It outlasts
