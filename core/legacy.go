@@ -57,6 +57,8 @@ const (
 	slotReasons     = Version11 // a disabled slot has a set of reasons, and a release can add one
 	spreadGrants    = Version11 // a named pool grants any free match, and not the lowest
 	tokensNeedRules = Version11 // an access token operates only by a rule
+
+	detailedRefusals = Version12 // a refusal says how a kept hold ended, and a timeout how many waiters were ahead
 )
 
 // has reports whether the entry that is being applied, or else the last one, follows a rule.

@@ -10,10 +10,15 @@ import (
 // This file words why a try or a wait has failed, once for all clients. A lookup by the client would
 // double the requests, and could name a later holder. The text names only the acquire's own locks, and
 // no value. The permission to acquire a lock includes that to read it, and a waiter that loses it is
-// rejected at once. Like any message, the text is not replicated state.
+// rejected at once.
+//
+// The text is stored with the response, so snapshots contain it, although the Hash leaves it out. A new
+// text depends on the entry's version, so that an older entry replays with the text that it had.
 
-// maxQuotedLabel bounds what a label adds to a stored response.
-const maxQuotedLabel = 256
+const (
+	maxQuotedLabel  = 256 // bounds the bytes that a label adds to a stored response
+	maxCountedAhead = 100 // bounds the work of a timeout in a long queue
+)
 
 // refuseTry rejects a try that cannot have a lock. w describes it, and is not queued.
 func (c *Core) refuseTry(w waiter, asked acquireOptions) *dlmv1.Answer {
@@ -63,7 +68,7 @@ func (c *Core) appendObstacle(b []byte, w *waiter) []byte {
 	} else {
 		return b
 	}
-	return appendWaiters(b, w)
+	return c.appendPlace(appendWaiters(b, w), w)
 }
 
 // holdInTheWay returns the oldest hold that would keep an acquire out even if it were next, or nil.
@@ -110,7 +115,8 @@ func (c *Core) appendHolder(b []byte, h *hold) []byte {
 	b = appendSpan(append(b, " for "...), c.now-h.granted)
 	switch {
 	case h.kept():
-		b = appendSpan(append(b, " (its minimum hold time ends in "...), c.timeUntil(h.deadline()))
+		b = c.appendEnding(append(b, " ("...), h)
+		b = appendSpan(append(b, "its minimum hold time ends in "...), c.timeUntil(h.deadline()))
 		b = append(b, ')')
 	case h.revoked:
 		b = append(b, " (revoked, but not yet released)"...)
@@ -121,6 +127,20 @@ func (c *Core) appendHolder(b []byte, h *hold) []byte {
 	return b
 }
 
+// appendEnding says how the work under a kept hold has ended.
+func (c *Core) appendEnding(b []byte, h *hold) []byte {
+	switch {
+	case c.before(detailedRefusals):
+		return b
+	case h.options.kept == keptLost:
+		return append(b, "expired; "...)
+	case h.exited():
+		b = strconv.AppendUint(append(b, "finished, exit "...), uint64(h.options.exit.status), 10)
+		return append(b, "; "...)
+	}
+	return append(b, "finished; "...)
+}
+
 // appendWaiters counts the waiters, without the acquire itself.
 func appendWaiters(b []byte, w *waiter) []byte {
 	n, noun := w.lock.waiters.Len, " waiter"
@@ -128,6 +148,25 @@ func appendWaiters(b []byte, w *waiter) []byte {
 		n, noun = n-1, " other waiter"
 	}
 	return appendCount(append(b, ", "...), n, noun)
+}
+
+// appendPlace counts the waiters ahead of a queued acquire, if there are any. An upgrade is ahead of all others.
+func (c *Core) appendPlace(b []byte, w *waiter) []byte {
+	next := c.nextWaiter(w.lock)
+	if c.before(detailedRefusals) || w.id == 0 || next == w {
+		return b
+	}
+	ahead := 1
+	for other := w.lock.waiters.Head(); other != w && ahead < maxCountedAhead; other = other.inLock.Next {
+		if other != next {
+			ahead++
+		}
+	}
+	b = append(b, " ("...)
+	if ahead == maxCountedAhead {
+		b = append(b, "at least "...)
+	}
+	return append(strconv.AppendInt(b, int64(ahead), 10), " ahead in the queue)"...)
 }
 
 func (c *Core) appendShortage(b []byte, w *waiter) []byte {

@@ -45,7 +45,7 @@ func TestRefusalSaysWhatIsInTheWay(t *testing.T) {
 		{`lock "l": held by "b" for 2s (revoked, but not yet released), 0 waiters`, func(x *table, a, b uint64) {
 			x.do(a, &dlmv1.Revoke{Lock: "l", Token: x.do(b, exclusive("l")).Token})
 		}, &dlmv1.Acquire{Lock: "free", Also: []string{"l"}}},
-		{`held by "b" for 2s (its minimum hold time ends in 7s), 0 waiters`, func(x *table, _, b uint64) {
+		{`held by "b" for 2s (finished; its minimum hold time ends in 7s), 0 waiters`, func(x *table, _, b uint64) {
 			token := x.do(b, &dlmv1.Acquire{Lock: "l", MinHoldNanos: 10 * second}).Token
 			x.do(b, &dlmv1.Release{Lock: "l", Token: token, Ending: &dlmv1.Ending{KeepNanos: 10 * second}})
 		}, exclusive("l")},
@@ -88,6 +88,70 @@ func TestTimeoutNamesTheHolder(t *testing.T) {
 	const want = `lock "l2": still held by "a" for 1s, 1 other waiter`
 	if out := x.entry(second); len(out.Answers) != 1 || out.Answers[0].Detail != want {
 		t.Errorf("got %v, want %q", out.Answers, want)
+	}
+}
+
+// replayIn applies an entry of the given version.
+func (x *table) replayIn(version, d uint64, requests ...*dlmv1.Request) []*dlmv1.Answer {
+	x.index++
+	return x.c.Replay(x.index, &dlmv1.Batch{Version: version, Stamp: x.c.Now() + d, Requests: requests}).Answers
+}
+
+// openIn opens a session in an entry of the given version.
+func (x *table) openIn(version uint64, label string) uint64 {
+	op := &dlmv1.Open{Key: fmt.Appendf(nil, "%016d", x.index), Label: label}
+	s := x.replayIn(version, 0, &dlmv1.Request{Op: &dlmv1.Request_Open{Open: op}})[0].Session
+	x.inst[s] = 1
+	return s
+}
+
+func TestRefusalSaysHowAKeptHoldEnded(t *testing.T) {
+	for _, c := range []struct {
+		version uint64
+		ending  *dlmv1.Ending // nil if the session expires
+		want    string
+	}{
+		{Version11, &dlmv1.Ending{KeepNanos: 100 * second, ExitStatus: new(uint32(3))}, "("},
+		{Version11, nil, "("},
+		{Version12, &dlmv1.Ending{KeepNanos: 100 * second, ExitStatus: new(uint32(3))}, "(finished, exit 3; "},
+		{Version12, nil, "(expired; "},
+	} {
+		x := newTable(t)
+		holder := x.openIn(c.version, "a")
+		grant := x.replayIn(c.version, 0, x.req(holder, &dlmv1.Acquire{Lock: "l", MinHoldNanos: 100 * second}))[0]
+		if c.ending != nil {
+			x.replayIn(c.version, 0, x.req(holder, &dlmv1.Release{Lock: "l", Token: grant.Token, Ending: c.ending}))
+		}
+		x.replayIn(c.version, 60*second)
+		got := x.replayIn(c.version, 0, x.req(x.openIn(c.version, "b"), trying(exclusive("l"))))[0].Detail
+		if want := `held by "a" for 1m0s ` + c.want + "its minimum hold time ends in 40s), 0 waiters"; got != want {
+			t.Errorf("version %d: got %q, want %q", c.version, got, want)
+		}
+	}
+}
+
+func TestTimeoutCountsTheWaitersAhead(t *testing.T) {
+	for _, c := range []struct {
+		version uint64
+		ahead   int
+		want    string
+	}{
+		{Version11, 2, "3 other waiters"},
+		{Version12, 0, "1 other waiter"},
+		{Version12, 2, "3 other waiters (2 ahead in the queue)"},
+		{Version12, 150, "151 other waiters (at least 100 ahead in the queue)"},
+	} {
+		x := newTable(t)
+		acquire := func(op *dlmv1.Acquire) { x.replayIn(c.version, 0, x.req(x.openIn(c.version, "a"), op)) }
+		for range 1 + c.ahead {
+			acquire(exclusive("l"))
+		}
+		acquire(&dlmv1.Acquire{Lock: "l", WaitNanos: new(uint64(second))})
+		acquire(exclusive("l"))
+		got := x.replayIn(c.version, second)[0].Detail
+		if want := `still held by "a" for 1s, ` + c.want; got != want {
+			t.Errorf("version %d: got %q, want %q", c.version, got, want)
+		}
 	}
 }
 

@@ -48,7 +48,7 @@ var masks = []struct {
 	{regexp.MustCompile(`\b([0-9a-f]{16}){1,2}\b`), "ID"},
 	{regexp.MustCompile(`127\.0\.0\.1:\d+`), "ADDRESS"},
 	{regexp.MustCompile(`ADDRESS +(leader|voter)`), "ADDRESS VOTER"},
-	{regexp.MustCompile(`(?m) [\w.@-]+/\d+( |$)`), " PROCESS "},
+	{regexp.MustCompile(`(?m) [\w.@-]+/\d+( |$|")`), " PROCESS "},
 	{regexp.MustCompile(`\d+ +\d+ +[\d.]+\w+ free.* ID`), "POSITION LAG DISK VERSION ID"},
 	{regexp.MustCompile(`\b(\d[\d.]*(ms|s|m|h))+\b`), "DURATION"},
 	{regexp.MustCompile(` +`), " "},

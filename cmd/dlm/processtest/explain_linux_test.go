@@ -23,12 +23,12 @@ func TestWaitIsExplained(t *testing.T) {
 			exits 71 dlm lock gpus --pool --try -- true
 			dlm lock gpus --pool --label patient -- true 2>log &`, []string{
 			"; the pool is full", ": held by culprit", "hold TOKEN: culprit", "pools: gpus patient", "pool: gpus patient",
-			"It is held by culprit",
+			`not free: held by "culprit`,
 		}},
 		"a heavy waiter": {`
 			hold a --pool
 			dlm lock gpus --pool --weight 4 --label heavy -q -- true & queued
-			dlm lock gpus --pool -- true 2>log &`, []string{": behind heavy", "which needs 4 slots and waits", "3 free"}},
+			dlm lock gpus --pool -- true 2>log &`, []string{": behind heavy", "which needs 4 slots; held by", "3 free"}},
 		"slots out of service": {`
 			hold a --pool --label bystander
 			dlm pools disable gpus 0 1 2 3

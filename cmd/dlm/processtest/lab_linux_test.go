@@ -83,7 +83,7 @@ func TestOperatorsSelect(t *testing.T) {
 			exits 71 dlm lock gpus --pool --try -- true
 			dlm lock gpus --pool -- true 2>log & until test -s log; do sleep 0.1; done; cat log; dlm locks gpus
 			dlm pools enable gpus 1 --why fan; dlm pools enable gpus --why freeze; wait $!`, []string{
-			"too many reasons for slot 1", `no slot is in service; disabled for "fan", "freeze"`, `disabled for "fan", "freeze")`,
+			"too many reasons for slot 1", `can use are in service; disabled for "fan", "freeze"`, `disabled for "fan", "freeze")`,
 			`more slot in service; disabled for "fan", "freeze"`, "enabled slot 1 (", "skipped slot 0, still disabled: fan",
 		}},
 		"nothing to do leaves slot 0 alone": {
@@ -151,7 +151,7 @@ func TestShortageIsReported(t *testing.T) {
 			exits 1 grep revoke log; tr -s ' ' <log; dlm pools -o json | tr -d ' \n'
 			pixel --try -- true; dlm pools enable phones ipad; wait; dlm pools | tr -s ' '`, []string{
 			"phones blocked 4 2", "phones 2 1 slot with version>=17 0 slots iphone,ipad\n",
-			"0 in service, 0 free; disabled: slots iphone,ipad)\n", "0 in service, 0 free; disabled: slots iphone,ipad\n",
+			"more slot in service; disabled: slots iphone,ipad)\n", "too few of the slots that it can use are in service\n",
 			"selects version>=17, too few in service", "it needs 1 slot with version>=17 (0 in service); disabled: slots iphone,ipad",
 			"2 waiters for 1 slot with version>=17", `"disabled":[2,3],"disabled_names":["iphone","ipad"]`, "phones available",
 		}},
@@ -162,7 +162,7 @@ func TestShortageIsReported(t *testing.T) {
 			cat log; dlm locks phones | grep 'os=ios (0'; exits 71 ios --try -- true
 			dlm pools enable phones --why 'new hub'; wait`, []string{
 			`disabled: slot iphone for "new hub")`, `(0 in service); disabled: slot iphone for "new hub"`,
-			`waiters; slots with os=ios: 0 in service, 0 free; disabled: slot iphone for "new hub"` + "\n",
+			`that it can use are in service; disabled for "new hub"` + "\n",
 		}},
 		"in a full or paused pool": {`
 			dlm pools disable phones moto iphone ipad; hold a --pool; ios -q -- true & queued 1

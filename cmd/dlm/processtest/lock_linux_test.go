@@ -31,9 +31,9 @@ func TestNotAcquired(t *testing.T) {
 	waitFor(t, "a server that answers within a short --wait", func() bool {
 		timedOut = start(t, addr, "lock", "a", "--wait", "100ms", "--", "true")
 		_ = timedOut.Wait()
-		return strings.Contains(timedOut.text(), "It is held by")
+		return strings.Contains(timedOut.text(), "held by")
 	})
-	timedOut.end(exitNotAcquired, "the wait timed out\nIt is held by")
+	timedOut.end(exitNotAcquired, "the wait timed out: still held by")
 	start(t, addr, "locks").end(0, "the holder")
 	waiter := start(t, addr, "lock", "a", "--", "true")
 	waitFor(t, "the waiter", func() bool {

@@ -72,9 +72,9 @@ func TestPools(t *testing.T) {
 			dlm pools set gpus --size 0
 			exits 71 dlm lock gpus --pool --try -- true
 			dlm lock gpus --pool --weight 3 -- true 2>log & queued
-			printed 'so far.*(the pool is paused)' log
+			printed 'so far.*the pool is paused)' log
 			dlm pools set gpus --size 2
-			exits 2 wait $!`, []string{"The pool is paused", ", the pool is paused", "rejected 1 waiter "}},
+			exits 2 wait $!`, []string{"not free: too few of the slots", ", the pool is paused", "rejected 1 waiter "}},
 		"draining": {`
 			hold a --pool --weight 3
 			dlm pools disable gpus --wait 3

@@ -42,7 +42,7 @@ func TestScripts(t *testing.T) {
 			eval "$(dlm acquire a --ttl 1m --export)"
 			dlm acquire a --ttl 30s --try`,
 			71,
-			[]string{"the lock is not free", "It is held by", "lease expires in"},
+			[]string{`the lock is not free: held by "dlm acquire`},
 		},
 		{
 			"two locks in one session", `
@@ -122,7 +122,7 @@ func TestScripts(t *testing.T) {
 			dlm release; echo "release $?"
 			env -u DLM_SESSION dlm lock a --wait 20s -- echo next`,
 			0,
-			[]string{"at most", "revoked it: call Ann", "then run:\n  dlm release a --token ", "renew 70", "append 70", "check 70", "Revoked from", "try 71", "release 70", "the next holder can proceed", "next\n"},
+			[]string{"waits up to", "revoked it: call Ann", "then run:\n  dlm release a --token ", "renew 70", "append 70", "check 70", "(revoked, but not yet released)", "try 71", "release 70", "the next holder can proceed", "next\n"},
 		},
 		{
 			"revoked now", `
@@ -289,7 +289,7 @@ func TestScripts(t *testing.T) {
 			dlm locks
 			dlm acquire a --ttl 30s --try || exit 5`,
 			5,
-			[]string{"mode     shared", "and 1 more"},
+			[]string{"mode     shared", ", 1 other holder"},
 		},
 		{
 			"the server's address is passed on", `

@@ -261,7 +261,7 @@ func runLock(
 	if err := f.checkSeparate(ctx, g, c, names[0]); err != nil {
 		return err
 	}
-	if err := (acquiring.Request{Session: s.ID(), Names: names, Flags: &f.Flags}).RefuseOwnHold(ctx, g, c); err != nil {
+	if err := f.RefuseOwnHold(ctx, g, c, names); err != nil {
 		return err
 	}
 	opts = append(opts, client.AtLeast(f.AtLeast))

@@ -201,12 +201,8 @@ func upgrade(
 ) error {
 	wait, cancel := acquiring.WaitContext(ctx, g, attached.Client, &f.Flags)
 	defer cancel()
-	request := acquiring.Request{
-		Session: attached.Session.ID(), Names: []string{l.Name()}, Flags: &f.Flags, Replaces: l.Token(),
-	}
-	began := time.Now()
-	stop := acquiring.ShowWait(wait, g, attached.Client, request)
-	err := l.Upgrade(wait, opts...)
+	stop := acquiring.ShowWait(wait, g, attached.Session, []string{l.Name()})
+	err := l.Upgrade(wait, f.WithRemainingWait(opts)...)
 	stop()
 	timedOut := f.TimedWait && errors.Is(wait.Err(), context.DeadlineExceeded) && !errors.Is(err, client.ErrUnavailable)
 	switch {
@@ -215,7 +211,10 @@ func upgrade(
 	case errors.Is(err, client.ErrUpgrade):
 		return &exit.Error{Code: exit.NotAcquired, Err: err}
 	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout), timedOut:
-		why, _ := request.WhyRefused(ctx, g, attached.Client, began, timedOut)
+		var why string
+		if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Detail != "" {
+			why = ": " + refusal.Detail
+		}
 		const format = "lock %q: cannot upgrade while other clients hold it, or during a lock-delay%s"
 		return exit.Errorf(exit.NotAcquired, format, l.Name(), why)
 	}

@@ -104,6 +104,17 @@ func (f *Flags) deadlineAt(now time.Time) time.Time {
 	return now.Add(f.Wait)
 }
 
+// WithRemainingWait limits an acquire to what is left of --wait. The server's timeout, which names the
+// holder, then arrives before dlm gives up by its own clock.
+func (f *Flags) WithRemainingWait(opts []client.LockOption) []client.LockOption {
+	if !f.TimedWait {
+		return opts
+	}
+	now := time.Now()
+	left := max(f.deadlineAt(now).Sub(now), time.Millisecond)
+	return append(slices.Clip(opts), client.Wait(left))
+}
+
 func (f *Flags) AddPermits(flags *pflag.FlagSet) {
 	flags.Var(cmdline.PositiveCount(&f.Permits), "permits",
 		"use a semaphore with this `number` of permits; all holders must pass the same number")

@@ -24,14 +24,14 @@ import (
 // ShowWait shows the holder and the elapsed time until stop is called. A terminal gets regular
 // updates. A log gets one line, so that the wait does not look like a hang, and more if the cause
 // changes. A `dlm acquire` that waits for its own script's hold is told so almost immediately.
-func ShowWait(ctx context.Context, g *cli.Globals, c *client.Client, r Request) (stop func()) {
+func ShowWait(ctx context.Context, g *cli.Globals, s *client.Session, names []string) (stop func()) {
 	if g.Quiet {
 		return func() {}
 	}
-	p := &progress{out: stdio.Stderr, look: func(ctx context.Context) waitStatus { return r.status(ctx, g, c) }}
+	p := &progress{out: stdio.Stderr, look: func(ctx context.Context) waitStatus { return lookAtWait(ctx, g, s, names) }}
 	p.onTerminal = p.line.OnTerminal()
 	// If the script's own session both holds and waits, that is an upgrade, and no mistake.
-	if own, _ := cmdline.NumberFromEnv("DLM_SESSION"); own != r.Session {
+	if own, _ := cmdline.NumberFromEnv("DLM_SESSION"); own != s.ID() {
 		p.script = own
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -122,19 +122,22 @@ type waitStatus struct {
 	problem  string // if set, the cause is no lock
 }
 
-func (r Request) status(ctx context.Context, g *cli.Globals, c *client.Client) waitStatus {
+// lookAtWait asks the server why a session's acquire waits.
+func lookAtWait(ctx context.Context, g *cli.Globals, session *client.Session, names []string) waitStatus {
 	callCtx, cancelTimeout := context.WithTimeout(ctx, giveup.OnServer(2*time.Second))
 	defer cancelTimeout()
-	o, err := r.findObstacle(callCtx, c, 0)
-	s := waitStatus{name: r.Names[0], others: len(r.Names) - 1}
+	c := session.Client()
+	l, err := c.ExplainLock(callCtx, names[0], session.ID())
+	o := obstacleIn(l, session.ID())
+	s := waitStatus{name: names[0], others: len(names) - 1}
 	switch refusal, refused := errors.AsType[*client.Error](err); {
 	case refused:
 		s.problem = explain.Text(refusal)
 	case err != nil:
 		s.problem = "no server responds"
-	case o.exists():
-		return waitStatus{name: o.lock.GetLock(), obstacle: o}
-	default: // the locks are free, so a full disk may be the cause
+	case o.Obstacle != nil:
+		return waitStatus{name: o.GetLock(), obstacle: o}
+	default: // the acquire is not queued, so a full disk may be the cause
 		s.problem, _ = findShortage(ctx, g, c, DiskNeed{Level: DiskRejectsSessions})
 	}
 	return s
@@ -171,9 +174,11 @@ func (s waitStatus) terminalLine(waited time.Duration, columns int) string {
 
 // holdOf returns a session's hold of the lock, if it is in the way of the acquire or the next waiter.
 func (s waitStatus) holdOf(session uint64) *dlmv1.Holder {
-	holders := s.obstacle.holders
-	if beyond := s.obstacle.beyond; beyond.GetLock() == s.name {
-		holders = beyond.GetHolders()
+	o := s.obstacle
+	holders := o.GetHolders()
+	// The server names only the oldest holds. Outside a pool, the unlisted ones are all the others.
+	if o.GetUnlistedHolders() > 0 && o.isListed() && o.listing.GetPool() == nil {
+		holders = o.listing.GetHolders()
 	}
 	for _, h := range holders {
 		if h.GetSession() == session {

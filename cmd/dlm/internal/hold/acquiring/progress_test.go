@@ -9,7 +9,6 @@ import (
 	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
-	"dlm/client"
 )
 
 func TestLogGetsChangesAtDoublingIntervals(t *testing.T) {
@@ -24,8 +23,9 @@ func TestLogGetsChangesAtDoublingIntervals(t *testing.T) {
 			if waited > 5*time.Minute {
 				holder = &dlmv1.Holder{Session: 2, Token: 2, Label: "job2"}
 			}
-			l := client.LockInfo{LockInfo: &dlmv1.LockInfo{Holders: []*dlmv1.Holder{holder}}, Stamp: uint64(waited)}
-			return waitStatus{name: "a", obstacle: obstacleAt(l, &dlmv1.Waiter{})}
+			o := explained(&dlmv1.Obstacle{Lock: "a", Holders: []*dlmv1.Holder{holder}})
+			o.listing.Stamp = uint64(waited)
+			return waitStatus{name: "a", obstacle: o}
 		}}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()

@@ -2,12 +2,36 @@ package acquiring
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client"
 	"dlm/cmd/dlm/internal/view/lockview"
 	"dlm/cmd/dlm/internal/view/output"
 )
+
+// obstacle is the first obstacle in the server's explanation of a wait. This file only puts it into words.
+type obstacle struct {
+	*dlmv1.Obstacle // nil if the server has named none
+
+	listing client.LockInfo // the response that had the explanation; it may be of another lock of the acquire
+	own     *dlmv1.Waiter   // the acquire in that listing
+}
+
+// obstacleIn returns the obstacle of a session's acquire, from the result of ExplainLock.
+func obstacleIn(l client.LockInfo, session uint64) obstacle {
+	for _, w := range l.GetWaiters() {
+		if all := l.ExplanationOf(w).GetObstacles(); w.GetSession() == session && len(all) > 0 {
+			return obstacle{Obstacle: all[0], listing: l, own: w}
+		}
+	}
+	return obstacle{}
+}
+
+// isListed reports whether the listing is of the obstacle's lock.
+func (o obstacle) isListed() bool { return o.GetLock() == o.listing.GetLock() }
 
 // spanFormat prints the durations in a message.
 type spanFormat func(time.Duration) string
@@ -23,8 +47,8 @@ func (o obstacle) waitReason(span spanFormat) string {
 	switch {
 	case o.behindNext():
 		cause = "behind " + o.describeNext(span)
-	case len(o.holders) > 0:
-		cause = heldBy(o.blocker(), len(o.holders)-1, span)
+	case len(o.GetHolders()) > 0:
+		cause = o.heldBy(span)
 	case len(notes) > 0:
 		return " (" + strings.Join(notes, "; ") + ")"
 	default:
@@ -33,94 +57,91 @@ func (o obstacle) waitReason(span spanFormat) string {
 	return ": " + strings.Join(append([]string{cause}, notes...), "; ")
 }
 
+// behindNext reports whether the next waiter is the one to name, rather than a holder.
+func (o obstacle) behindNext() bool {
+	if o.GetBehind() == nil {
+		return false
+	}
+	return o.GetOnlyBehind() || o.GetMissingSlotsAhead() > 0 || len(o.GetHolders()) == 0
+}
+
 // blocker returns the party that waitReason names first. It is zero if nobody is in the way.
 func (o obstacle) blocker() lockview.Party {
 	switch {
 	case o.behindNext():
-		return lockview.OfWaiter(o.next, o.lock.Stamp)
-	case len(o.holders) > 0:
-		return lockview.OfHolder(o.holders[0], o.lock.Stamp)
+		return lockview.OfWaiter(o.GetBehind(), o.listing.Stamp)
+	case len(o.GetHolders()) > 0:
+		return o.oldestHolder()
 	}
 	return lockview.Party{}
 }
 
+// oldestHolder prefers the listing's entry for the hold, because an obstacle omits its value and its slots.
+func (o obstacle) oldestHolder() lockview.Party {
+	h, listed := o.GetHolders()[0], o.listing.GetHolders()
+	isSame := func(other *dlmv1.Holder) bool { return other.GetToken() == h.GetToken() }
+	if at := slices.IndexFunc(listed, isSame); at >= 0 && o.isListed() {
+		h = listed[at]
+	}
+	return lockview.OfHolder(h, o.listing.Stamp)
+}
+
 func (o obstacle) notes(span spanFormat) (notes []string) {
-	switch supply := o.supply(); {
-	case o.missingSlots > 0 && !lockview.PoolOf(o.lock).Paused():
-		notes = append(notes, lockview.NeedsSlots(o.missingSlots))
-		if o.own.GetSelector() != "" {
-			notes = append(notes, supply)
-		}
-	case supply != "":
+	if o.GetMissingSlots() > 0 {
+		notes = append(notes, lockview.NeedsSlots(o.GetMissingSlots()))
+	}
+	if supply := o.supply(); supply != "" {
 		notes = append(notes, supply)
 	}
-	notes = append(notes, o.disabledNote()...)
-	if delay := o.delay(); delay > 0 {
+	if shortage := lockview.OfShortage(o.GetShortage()); shortage != nil {
+		notes = append(notes, "disabled: "+shortage.DisabledFor())
+	}
+	if reasons := o.GetDisabledReasons(); len(reasons) > 0 {
+		notes = append(notes, "disabled "+lockview.ForReasons(reasons))
+	}
+	if delay := output.Between(o.listing.Stamp, o.GetDelayedUntil()); delay > 0 {
 		notes = append(notes, "a lock-delay ends in "+span(delay))
 	}
-	if o.ahead > 0 {
-		notes = append(notes, fmt.Sprintf("%d ahead in the queue", o.ahead))
+	if o.GetBehind() != nil && o.isListed() {
+		notes = append(notes, fmt.Sprintf("%d ahead in the queue", o.waitersAhead()))
 	}
 	return notes
 }
 
-// disabledNote says which of the slots that the acquire lacks are disabled and why, if that is known.
-func (o obstacle) disabledNote() []string {
-	reasons := o.lock.GetPool().GetDisabledReasons()
-	switch {
-	case o.shortage != nil:
-		return []string{"disabled: " + o.shortage.DisabledFor()}
-	case o.missingSlots > 0 && len(reasons) > 0:
-		return []string{"disabled " + lockview.ForReasons(reasons)}
-	}
-	return nil
-}
-
-// supply says what a pool can offer, if the acquire is for slots of one.
+// supply says what a pool can offer, if the acquire is for slots without a selector.
 func (o obstacle) supply() string {
-	if o.own.GetWeight() == 0 {
+	if !o.isListed() || o.own.GetWeight() == 0 || o.own.GetSelector() != "" {
 		return ""
 	}
-	if o.own.GetSelector() != "" {
-		return o.matchingSupply()
+	return lockview.PoolSupply(lockview.PoolOf(o.listing), o.own.GetSlotsBelow())
+}
+
+// waitersAhead counts the waiters that are listed before the acquire, and an upgrade wherever it is listed.
+func (o obstacle) waitersAhead() (n int) {
+	for _, w := range o.listing.GetWaiters() {
+		if w.GetPlace() < o.own.GetPlace() || w.GetReplaces() != 0 {
+			n++
+		}
 	}
-	return lockview.PoolSupply(lockview.PoolOf(o.lock), o.own.GetSlotsBelow())
+	return n
 }
 
-func (o obstacle) delay() time.Duration {
-	return output.Between(o.lock.Stamp, o.lock.GetDelayedUntil())
-}
-
-// describeNext names the next waiter, and what it waits for in turn.
+// describeNext names the next waiter, and the holder that it waits for.
 func (o obstacle) describeNext(span spanFormat) string {
 	next := o.blocker()
-	var clauses []string
-	if need := next.Need(missingSlots(o.lock, o.next)); need != "" {
-		clauses = append(clauses, need)
+	text := next.Who()
+	if need := next.Need(o.GetMissingSlotsAhead()); need != "" {
+		text += ", which " + need
 	}
-	if o.beyond != nil {
-		clauses = append(clauses, fmt.Sprintf("waits for %q, %s", o.beyond.GetLock(), o.causeBeyond(span)))
+	if len(o.GetHolders()) > 0 {
+		text += "; " + o.heldBy(span)
 	}
-	if len(clauses) == 0 {
-		return next.Who()
-	}
-	return next.Who() + ", which " + strings.Join(clauses, " and ")
+	return text
 }
 
-// causeBeyond follows the name of the lock that the next waiter waits for.
-func (o obstacle) causeBeyond(span spanFormat) string {
-	switch holders := o.beyond.GetHolders(); {
-	case o.beyond.GetMissingSlots()+o.beyond.GetMissingSlotsAhead() > 0:
-		return "where too few slots are in service"
-	case len(holders) > 0:
-		others := len(holders) - 1 + int(o.beyond.GetUnlistedHolders())
-		return heldBy(lockview.OfHolder(holders[0], o.lock.Stamp), others, span)
-	}
-	return "whose lock-delay ends in " + span(output.Between(o.lock.Stamp, o.beyond.GetDelayedUntil()))
-}
-
-// heldBy names a holder, and counts the others.
-func heldBy(h lockview.Party, others int, span spanFormat) string {
+// heldBy names the oldest holder, and counts the others.
+func (o obstacle) heldBy(span spanFormat) string {
+	h := o.oldestHolder()
 	text := fmt.Sprintf("held by %s for %s (lease expires in %s)", h.Who(), span(h.Age), span(h.Left))
 	switch {
 	case h.Kept:
@@ -131,7 +152,7 @@ func heldBy(h lockview.Party, others int, span spanFormat) string {
 	if len(h.SlotNames) > 0 {
 		text += ", on " + lockview.DescribeSlots(h.Slots, h.SlotNames)
 	}
-	if others > 0 {
+	if others := len(o.GetHolders()) - 1 + int(o.GetUnlistedHolders()); others > 0 {
 		text += ", with " + output.Count(others, "other holder")
 	}
 	return text

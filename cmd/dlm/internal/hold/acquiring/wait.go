@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cli/exit"
+	"dlm/cmd/dlm/internal/cli/giveup"
 )
 
 // OpenSession connects, and opens a session for the acquire that f describes.
@@ -67,9 +67,8 @@ func WaitForLocks(
 ) ([]*client.Lock, error) {
 	wait, cancel := WaitContext(ctx, g, c, f)
 	defer cancel()
-	request, began := Request{Session: s.ID(), Names: names, Flags: f}, time.Now()
-	stop := ShowWait(wait, g, c, request)
-	locks, err := acquire(wait, s, names, opts)
+	stop := ShowWait(wait, g, s, names)
+	locks, err := acquire(wait, s, names, f.WithRemainingWait(opts))
 	stop()
 	if ctx.Err() != nil || err == nil {
 		return locks, err
@@ -78,20 +77,24 @@ func WaitForLocks(
 	switch {
 	case errors.Is(err, client.ErrPermits):
 		return nil, f.permitsError(ctx, c, names, err)
-	case errors.Is(err, client.ErrDiskFull):
+	case errors.Is(err, client.ErrDiskFull), errors.Is(err, client.ErrWaitTimeout):
 		return nil, err
 	case errors.Is(err, client.ErrExpired):
 		// No server answered for a whole TTL. No lock was held, so this is not a loss.
 		return nil, &exit.Error{Code: exit.Unreachable, Err: err}
-	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrWaitTimeout),
-		timedOut && !errors.Is(err, client.ErrUnavailable):
-		why, answered := request.WhyRefused(ctx, g, c, began, timedOut)
-		if answered && timedOut {
-			err = exit.Errorf(exit.NotAcquired, "lock %s: the wait timed out", quoteNames(names))
-		}
-		err = fmt.Errorf("%w%s", err, why)
+	case timedOut && !errors.Is(err, client.ErrUnavailable) && servesReads(ctx, g, c, names[0]):
+		return nil, exit.Errorf(exit.NotAcquired, "lock %s: the wait timed out", quoteNames(names))
 	}
 	return nil, err
+}
+
+// servesReads reports whether the cluster answers promptly. After dlm has given up by its own clock, that
+// tells a busy lock from an outage, which has another exit code.
+func servesReads(ctx context.Context, g *cli.Globals, c *client.Client, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, min(cmp.Or(g.Connect, math.MaxInt64), giveup.OnServer(time.Second)))
+	defer cancel()
+	_, err := c.GetLock(ctx, name)
+	return err == nil
 }
 
 // WaitContext returns the context of a wait for a lock. It enforces --try, --wait and an explicit
@@ -140,8 +143,6 @@ func quoteNames(names []string) string {
 	}
 	return fmt.Sprintf("%q", names)
 }
-
-func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
 // acquire takes one lock, or several at once.
 func acquire(ctx context.Context, s *client.Session, names []string, opts []client.LockOption) ([]*client.Lock, error) {

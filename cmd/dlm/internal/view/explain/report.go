@@ -47,9 +47,9 @@ func Text(err error) string { return human.Inert(human.Plain(redact.Text(reword(
 func rejectionText(e *client.Error) string {
 	switch e.Reason {
 	case dlmv1.Reason_REASON_NOT_ACQUIRED:
-		return "the lock is not free"
+		return "the lock is not free" + obstacleSuffix(e.Detail)
 	case dlmv1.Reason_REASON_WAIT_TIMEOUT:
-		return "the wait timed out"
+		return "the wait timed out" + obstacleSuffix(e.Detail)
 	case dlmv1.Reason_REASON_LOCK_REVOKED:
 		return "an operator revoked it" + reasonSuffix(strings.TrimPrefix(e.Detail, "the lock was revoked: "))
 	case dlmv1.Reason_REASON_SESSION_REVOKED:
@@ -67,6 +67,14 @@ func rejectionText(e *client.Error) string {
 		return strings.ReplaceAll(e.Detail, "\n", `\n`) // it may quote an operator, who must not add lines
 	}
 	return e.Error()
+}
+
+// obstacleSuffix shows what the server says was in the way. The server has quoted the labels in it.
+func obstacleSuffix(detail string) string {
+	if detail == "" {
+		return ""
+	}
+	return ": " + detail
 }
 
 func reasonSuffix(why string) string {

@@ -1,0 +1,121 @@
+package acquiring
+
+import (
+	"cmp"
+	"slices"
+
+	dlmv1 "dlm/api/dlm/v1"
+	"dlm/client"
+	"dlm/cmd/dlm/internal/view/lockview"
+	"dlm/internal/inventory"
+)
+
+// The server explains only queued acquires. RefuseOwnHold asks about an acquire that has not been sent,
+// and assumes that all holds but one have ended. This file answers that question from a lock's listing.
+
+// asWaiter returns the acquire as a queue would list it, but without its matches.
+func (f *Flags) asWaiter() *dlmv1.Waiter {
+	w := &dlmv1.Waiter{Selector: f.Selector}
+	switch {
+	case f.TakesSlots():
+		w.Mode, w.Weight, w.SlotsBelow = dlmv1.Mode_MODE_SHARED, max(f.Weight, 1), f.Permits
+	case f.Shared:
+		w.Mode = dlmv1.Mode_MODE_SHARED
+	}
+	return w
+}
+
+// matchesIn returns the slots in service that a new waiter could use in a named pool.
+func matchesIn(pool client.PoolInfo, w *dlmv1.Waiter) (matches inventory.Set) {
+	for _, slot := range lockview.Selected(client.NamedSlots(pool.GetInventory()), w.GetSelector()) {
+		if slot.Number < cmp.Or(w.GetSlotsBelow(), inventory.MaxSlots) && !pool.SlotDisabled(slot.Number) {
+			matches.Add(int(slot.Number))
+		}
+	}
+	return matches
+}
+
+// waitsForHold reports whether a new waiter needs the end of a hold, by itself or behind a waiter that does.
+func waitsForHold(l client.LockInfo, w *dlmv1.Waiter, hold *dlmv1.Holder) bool {
+	if !l.GetPool().GetNamed() {
+		needsItsEnd := func(w *dlmv1.Waiter) bool { return conflicts(l, w, hold) }
+		return needsItsEnd(w) || slices.ContainsFunc(l.GetWaiters(), needsItsEnd)
+	}
+	unavailable := occupiedBy(hold)
+	for _, earlier := range l.GetWaiters() {
+		if !fitsWithout(earlier, unavailable) {
+			unavailable = unavailable.Or(claimOf(earlier))
+		}
+	}
+	return !claimOf(w).Empty() && !fitsWithout(w, unavailable)
+}
+
+// conflicts reports whether a hold would block a waiter if the lock had no other. It is not for named pools.
+func conflicts(l client.LockInfo, w *dlmv1.Waiter, hold *dlmv1.Holder) bool {
+	switch {
+	case hold.GetToken() == w.GetReplaces():
+		return false
+	case w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE, hold.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE:
+		return true
+	case l.GetPool() == nil:
+		return w.GetWeight() > l.GetPermits()-min(l.GetPermits(), hold.GetWeight())
+	}
+	usable := usableSlots(l, w, allSlots)
+	if usable < w.GetWeight() { // no release would help
+		return false
+	}
+	return usable-usableSlots(l, w, hold.GetSlots()) < w.GetWeight()
+}
+
+var allSlots = []*dlmv1.SlotRange{{Count: dlmv1.MaxPoolSlots}}
+
+// usableSlots counts how many of the given slots are in service, and below the waiter's --permits.
+func usableSlots(l client.LockInfo, w *dlmv1.Waiter, slots []*dlmv1.SlotRange) (n uint64) {
+	pool := lockview.PoolOf(l)
+	end := pool.GetSize()
+	if below := w.GetSlotsBelow(); below != 0 {
+		end = min(end, below)
+	}
+	for _, r := range slots {
+		for slot := r.GetFirst(); slot < min(r.GetFirst()+r.GetCount(), end); slot++ {
+			if pool.SlotInService(slot) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// matchesOf returns the slots in service that a waiter can use.
+func matchesOf(w *dlmv1.Waiter) inventory.Set {
+	if w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE {
+		return inventory.Below(inventory.MaxSlots)
+	}
+	return inventory.FromBitmap(w.GetMatches())
+}
+
+// claimOf returns the slots that a waiter keeps from later ones: its matches, if it has enough.
+func claimOf(w *dlmv1.Waiter) inventory.Set {
+	if matches := matchesOf(w); matches.Len() >= w.GetWeight() {
+		return matches
+	}
+	return inventory.Set{}
+}
+
+// fitsWithout reports whether a waiter can do without some slots.
+func fitsWithout(w *dlmv1.Waiter, slots inventory.Set) bool {
+	if w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE {
+		return slots.Empty()
+	}
+	return matchesOf(w).Without(slots).Len() >= w.GetWeight()
+}
+
+func occupiedBy(h *dlmv1.Holder) (slots inventory.Set) {
+	if h.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE {
+		return inventory.Below(inventory.MaxSlots)
+	}
+	for _, r := range h.GetSlots() {
+		slots.AddRange(int(r.GetFirst()), int(r.GetFirst()+r.GetCount()))
+	}
+	return slots
+}
