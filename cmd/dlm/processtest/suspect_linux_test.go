@@ -4,38 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"dlm/cmd/dlm/internal/cli"
-	"dlm/cmd/dlm/internal/cli/suspect"
-	"dlm/cmd/dlm/internal/program"
 )
-
-// Each slip gets its corrected line, and the legitimate use that resembles it gets no warning.
-func TestSuspiciousLines(t *testing.T) {
-	for _, c := range []struct{ typed, meant string }{
-		{"lock x --and --try -- ls", "lock x --and AND --try -- ls"},
-		{"revoke x --why --now", "revoke x --why WHY --now"},
-		{"revoke x --why=--now", ""},
-		{"append journal.log --data x journal", "append journal --data x journal.log"},
-		{"append journal.log journal.log", ""},
-		{"append db.example notes", ""},
-		{"rights token list", "rights"},
-		{"rights token lister", ""},
-	} {
-		args := strings.Split(c.typed, " ")
-		cmd, rest, err := program.Commands(version).Find(args)
-		if err != nil || cmd.ParseFlags(rest) != nil {
-			t.Fatalf("%q does not parse", c.typed)
-		}
-		got := ""
-		if slip, found := suspect.Find(cmd, args); found {
-			got = strings.TrimPrefix(cli.CommandLine(slip.Meant...), "dlm ")
-		}
-		if got != c.meant {
-			t.Errorf("%q: meant %q, want %q", c.typed, got, c.meant)
-		}
-	}
-}
 
 // A terminal gets warnings and notes. Without one, the same script prints none, and the same results.
 func TestOnlyATerminalIsTold(t *testing.T) {
@@ -51,7 +20,7 @@ eval "$(dlm acquire billing --ttl 1h --export)"; dlm revoke --session $DLM_SESSI
 	addr, _ := startServer(t)
 	got := atTerminal(t, addr, script)
 	for _, want := range []string{
-		"Did you mean:\n  dlm rights\n", "created an access token for the client list",
+		"created an access token for the client list",
 		"revoked the access tokens that match list", "deleted journal.log", "max-lock-delay is now 2h",
 	} {
 		if !strings.Contains(got.terminal, want) {
@@ -63,7 +32,7 @@ eval "$(dlm acquire billing --ttl 1h --export)"; dlm revoke --session $DLM_SESSI
 	if code, out := shell(t, addr, t.TempDir(), script); code != 0 || got.code != 0 || out != got.stdout {
 		t.Errorf("exit code %d:\n%s\nbut at a terminal %d:\n%s", code, out, got.code, got.stdout)
 	}
-	if got := atTerminal(t, addr, "dlm lock build --value --try -q -- true"); got != (outcome{}) {
+	if got := atTerminal(t, addr, "dlm lock build --value dlm_"+strings.Repeat("aB3", 14)+"x -q -- true"); got != (outcome{}) {
 		t.Errorf("with -q: %+v", got)
 	}
 }

@@ -84,12 +84,12 @@ func TestRefusedFormNamesItsCause(t *testing.T) {
 
 func TestMistakesNameTheirLine(t *testing.T) {
 	for _, c := range []struct{ old, replacement, says string }{
-		{"default", "defualt", `:1: unknown key "defualt"; did you mean "default"?`},
-		{"default: prod", "server: a:1", `:1: unknown key "server"; "server" belongs under "clusters:"`},
+		{"default", "defualt", `:1: unknown key "defualt"; the keys here are "default" "clusters"`},
+		{"default: prod", "server: a:1", `:1: unknown key "server"; the keys here are "default" "clusters"`},
 		{"default: prod", "DLM_SERVER=a:1", ": yaml: line 2"},
 		{"default: prod", "default: @prod", ": yaml: "},
-		{"server: c", "sever: c", `:9: unknown key "sever"; did you mean "server"?`},
-		{"token-file", "token", `:10: unknown key "token"; did you mean "token-file"?`},
+		{"server: c", "sever: c", `:9: unknown key "sever"; the keys here are "server" "ca"`},
+		{"token-file", "token", `:10: unknown key "token"; the keys here are "server" "ca" "cert" "key" "token-file"`},
 		{"cert:", "ca:", `:6: "ca" is already on line 5`},
 		{"test:", "prod:", `:8: "prod" is already on line 3`},
 		{"ca.crt", "“ca.crt”", ":5: ca has typographic quotes"},

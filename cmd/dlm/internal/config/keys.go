@@ -26,6 +26,8 @@ var (
 	Keys = append([]Key{Name}, clusterKeys...)
 )
 
+func isClusterKey(k Key) bool { return slices.Contains(clusterKeys, k) }
+
 // Variable returns the name of the setting's environment variable.
 func (k Key) Variable() string {
 	return "DLM_" + strings.ToUpper(strings.ReplaceAll(string(k), "-", "_"))

@@ -101,8 +101,8 @@ func newHelp(root *cobra.Command) *cobra.Command {
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
 			cmd, rest, err := root.Find(args)
-			if err != nil || len(rest) > 0 && cmd == root {
-				return &exit.Error{Code: exit.Usage, Err: unknownCommand(root, args[0])}
+			if err != nil {
+				return exit.Usagef("%s", err)
 			}
 			if len(rest) > 0 {
 				return exit.Usagef("unknown command %q for %q", rest[0], cmd.CommandPath())

@@ -11,39 +11,6 @@ import (
 	"dlm/cmd/dlm/internal/cli/cmdline"
 )
 
-// commandSynonyms lists, for each subcommand, the names that users guess or know from other tools.
-var commandSynonyms = map[string][]string{
-	"lock":     {"run", "exec", "with", "mutex", "flock"},
-	"acquire":  {"take", "get-lock", "hold", "session"},
-	"renew":    {"refresh", "extend", "keepalive", "keep-alive", "heartbeat", "touch"},
-	"release":  {"unlock", "free", "drop"},
-	"check":    {"verify", "test", "held"},
-	"mark":     {"clean", "dirty", "taint"},
-	"append":   {"put", "write", "add", "echo"},
-	"cat":      {"get", "read", "download", "tail"},
-	"files":    {"dir"},
-	"rm":       {"delete", "del", "remove"},
-	"locks":    {"ls", "list", "ps", "show", "watch", "who", "holders"},
-	"sessions": {"clients"},
-	"status":   {"info", "ping", "health", "stats", "members"},
-	"revoke":   {"kill", "steal", "force-unlock", "break"},
-	"pools":    {"pool", "slots", "resize", "drain"},
-	"limits":   {"config", "quota", "set"},
-	"backup":   {"snapshot", "dump", "save"},
-	"restore":  {"load"},
-	"bench":    {"benchmark", "perf"},
-}
-
-// unknownName returns the word that is in the place of a subcommand, if there is no such subcommand.
-func unknownName(root *cobra.Command, args []string) (name string, unknown bool) {
-	for i, word := range args {
-		if _, _, err := root.Find(args[:i+1]); err != nil {
-			return word, true
-		}
-	}
-	return "", false
-}
-
 // checkSubcommand fails for an unknown subcommand of a group such as `dlm certs`. Cobra only prints the
 // group's help, and a script would go on as if the work were done.
 func checkSubcommand(group *cobra.Command) error {
@@ -57,46 +24,15 @@ func checkSubcommand(group *cobra.Command) error {
 	return fmt.Errorf("unknown command %q for %q", args[0], group.CommandPath())
 }
 
-// unknownCommand suggests a subcommand. Synonyms take precedence over similar spellings, which would
-// suggest 'rm' for 'ls'.
-func unknownCommand(root *cobra.Command, name string) error {
-	var meant []string
-	for _, c := range root.Commands() {
-		for _, other := range commandSynonyms[c.Name()] {
-			if strings.EqualFold(other, name) {
-				meant = append(meant, c.Name())
-			}
-		}
-	}
-	if len(meant) == 0 {
-		meant = root.SuggestionsFor(name)
-	}
-	text := fmt.Sprintf("unknown command %q; run 'dlm --help' for a list", name)
-	for i, m := range meant {
-		if c, _, err := root.Find([]string{m}); err == nil {
-			intro := "Or"
-			if i == 0 {
-				intro = "Did you mean"
-			}
-			text += fmt.Sprintf("\n%s 'dlm %s': %s", intro, m, c.Short)
-		}
-	}
-	return errors.New(text)
-}
-
 const noFlag = "the default, so omit the flag"
 
-// flagEquivalents maps the flags of flock, consul lock and etcdctl lock to their equivalents in dlm.
+// flagEquivalents maps the flags of flock to their equivalents in dlm.
 var flagEquivalents = map[string]string{
 	"-n": "--try", "--nb": "--try", "--nonblock": "--try", "--nonblocking": "--try",
 	"--timeout": "--wait, with a unit: --wait 10s", "-w": "--wait, with a unit: --wait 10s",
 	"-s": "--shared", "-x": noFlag, "-e": noFlag,
-	"-c": "-- sh -c 'COMMAND'", "--command": "-- sh -c 'COMMAND'", "--shell": "-- sh -c 'COMMAND'",
+	"-c": "-- sh -c 'COMMAND'", "--command": "-- sh -c 'COMMAND'",
 	"-u": "'dlm release'", "--unlock": "'dlm release'",
-	"--child-exit-code": noFlag, "--pass-stdin": noFlag,
-	"--endpoints": "--server", "--http-addr": "--server", "--dial-timeout": "--connect-timeout",
-	"--command-timeout": "--connect-timeout",
-	"--write-out":       "--output", "--json": "-o json",
 }
 
 // hintApplies reports whether a hint from flagEquivalents is valid for the command.
@@ -109,8 +45,6 @@ func hintApplies(cmd *cobra.Command, hint string) bool {
 		return cmd.Name() == "lock"
 	case strings.HasPrefix(flag, "--"):
 		return cmd.Flags().Lookup(flag[2:]) != nil
-	case strings.HasPrefix(flag, "-"):
-		return cmd.Flags().ShorthandLookup(flag[1:]) != nil
 	}
 	return cmd.Name() == "lock" || cmd.Name() == "acquire" // the remaining hints are about acquiring
 }

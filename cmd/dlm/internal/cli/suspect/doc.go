@@ -1,3 +1,3 @@
-// Package suspect finds the slips that leave a command line valid, and the line that was probably
-// meant. It only advises: dlm runs the line as it was typed.
+// Package suspect examines a command line as it was typed, to explain two mistakes: a misplaced access
+// token, and several names before the "--" of `dlm lock`.
 package suspect

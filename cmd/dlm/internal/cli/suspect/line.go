@@ -12,7 +12,6 @@ import (
 
 // line is a command line, with the role of each word before the first "--".
 type line struct {
-	cmd       *cobra.Command
 	words     []string
 	end       int                 // index of the first "--", or the number of words
 	arguments []int               // indexes of the subcommand's arguments
@@ -20,7 +19,7 @@ type line struct {
 }
 
 func readLine(cmd *cobra.Command, words []string) line {
-	l := line{cmd: cmd, words: words, valueOf: map[int]*pflag.Flag{}}
+	l := line{words: words, valueOf: map[int]*pflag.Flag{}}
 	subcommands := strings.Count(cmd.CommandPath(), " ")
 	for ; l.end < len(words) && words[l.end] != "--"; l.end++ {
 		flag := cmdline.LastFlag(cmd.Flags(), words[l.end])
@@ -38,7 +37,7 @@ func readLine(cmd *cobra.Command, words []string) line {
 	return l
 }
 
-// isText reports whether a word is, or includes, the value of a flag that takes any text.
+// isText reports whether a word is, or includes, the value of --value or --data, which take any text.
 func (l line) isText(i int) bool {
 	name, _, attached := strings.Cut(strings.TrimPrefix(l.words[i], "--"), "=")
 	if flag := l.valueOf[i]; flag != nil {
@@ -46,7 +45,7 @@ func (l line) isText(i int) bool {
 	} else if !attached {
 		return false
 	}
-	return name == "why" || name == "value" || name == "data" && l.cmd.Name() == "append"
+	return name == "value" || name == "data"
 }
 
 // FurtherWords returns the two meanings of a `dlm lock` with several arguments before "--".
@@ -59,10 +58,5 @@ func FurtherWords(cmd *cobra.Command, words []string) (asCommand, asLocks []stri
 	for _, i := range slices.Backward(l.arguments[1:]) {
 		asLocks = slices.Insert(asLocks, i, "--and")
 	}
-	return l.with(l.arguments[1], "--"), asLocks
-}
-
-// with returns the words, with more before the one at an index.
-func (l line) with(i int, more ...string) []string {
-	return slices.Insert(slices.Clone(l.words), i, more...)
+	return slices.Insert(slices.Clone(words), l.arguments[1], "--"), asLocks
 }
