@@ -93,11 +93,10 @@ func TestLossAfterAForwardedTerm(t *testing.T) {
 
 // A shell's background processes ignore Ctrl-C, so there is no cleanup to wait for.
 func TestTermAfterCtrlC(t *testing.T) {
-	const interrupt SignalSet = 1 << 1
-	for ignored, want := range map[SignalSet]time.Duration{interrupt: noticeTime, 1: DefaultKillAfter / 2} {
+	for ignored, want := range map[SignalSet]time.Duration{sigInt: noticeTime, sigHup: DefaultKillAfter / 2} {
 		table := []Process{{ID: ID{PID: 20}, Parent: dlmPID, Group: watchdogPID, Session: callerPID, Ignored: ignored}}
 		m := New(Config{Group: watchdogPID, Session: callerPID, Span: time.Hour, KillAfter: DefaultKillAfter}, time.Hour)
-		m.Signaled(0, Request{InGroup: true, Signal: interrupt})
+		m.Signaled(0, Request{InGroup: true, Signal: sigInt})
 		m.Exited(0, Stopped)
 		if early, due := m.Step(want-tick, table), m.Step(want, table); len(early.Signals) != 0 || len(due.Signals) != 1 {
 			t.Errorf("ignoring %b: signals before %v: %v; then: %v", ignored, want, early.Signals, due.Signals)

@@ -19,11 +19,20 @@ const (
 
 const tick = 10 * time.Millisecond
 
+// The signals that ask a job to end.
+const (
+	sigHup  SignalSet = 1 << 0
+	sigInt  SignalSet = 1 << 1
+	sigQuit SignalSet = 1 << 2
+	sigTerm SignalSet = 1 << 14
+)
+
 // proc is a descendant of the command, or the command itself.
 type proc struct {
 	Process
-	// stopTime is how long it takes to exit after SIGTERM, or never.
+	// stopTime is how long it takes to exit after a signal that it does not ignore, or never.
 	stopTime, exitAt time.Duration
+	stopsWith        Exit // a handler may exit with any code
 	nested           bool // it runs under a nested dlm of the same lock
 	entered          bool // it is that dlm's command
 	terms            int
@@ -50,12 +59,16 @@ type world struct {
 	lastPID int
 	journal []func(*Machine) // what dlm leaves for the watchdog
 
-	ending            ending
-	endingAt, killAt  time.Duration
-	gotTerm, released bool
-	orphaned          bool // dlm was killed
+	ending           ending
+	endingAt, killAt time.Duration
+	released         bool
+	orphaned         bool // dlm was killed
+
+	received   SignalSet // by dlm or by the command's group
+	dlmGotTerm bool
 
 	// After a normal exit:
+	signaled  bool
 	succeeded bool
 	cancelAt  time.Duration // of the leftovers
 	stopped   bool          // a process has had a signal
@@ -96,8 +109,10 @@ func (w *world) fork(parent *proc) {
 	w.procs = append(w.procs, &proc{
 		Process: Process{
 			ID: ID{w.lastPID, 1}, Parent: parent.PID, Group: parent.Group, Session: parent.Session,
+			Ignored: rapid.SampledFrom([]SignalSet{0, sigHup, sigInt | sigQuit}).Draw(w.t, "ignored"),
 		},
-		stopTime: rapid.SampledFrom(stopTimes).Draw(w.t, "stop time"), exitAt: never, nested: parent.nested,
+		stopsWith: rapid.SampledFrom([]Exit{Stopped, Success, Failure}).Draw(w.t, "exit after a signal"),
+		stopTime:  rapid.SampledFrom(stopTimes).Draw(w.t, "stop time"), exitAt: never, nested: parent.nested,
 	})
 }
 
@@ -112,7 +127,11 @@ func (w *world) exit(p *proc, how Exit) {
 		return
 	}
 	w.m.Exited(w.now, how)
-	if w.gotTerm || how == Stopped {
+	cancels := w.exitCancels(how)
+	if w.m.Cancelled() != cancels {
+		w.fatalf("the exit %d after the signals %b counts as a cancellation: %t", how, w.received, !cancels)
+	}
+	if cancels {
 		w.begin(cancellation, w.now+w.cfg.KillAfter)
 		return
 	}
@@ -122,6 +141,17 @@ func (w *world) exit(p *proc, how Exit) {
 		allowed = min(allowed, 2*time.Second)
 	}
 	w.cancelAt = w.now + allowed
+}
+
+// exitCancels is the rule for the command's exit. Only after SIGTERM is even a success a cancellation.
+func (w *world) exitCancels(how Exit) bool {
+	switch how {
+	case Success:
+		return w.received&sigTerm != 0
+	case Failure:
+		return w.received != 0
+	}
+	return true
 }
 
 func (w *world) drawExit() Exit {
@@ -144,7 +174,7 @@ func (w *world) checkVerdict() {
 	if w.ending == loss { // dlm fails anyway
 		return
 	}
-	asked := w.gotTerm || w.cfg.LeavesHelpers
+	asked := w.signaled || w.cfg.LeavesHelpers
 	if w.succeeded && w.stopped && !asked && w.m.Cut() == Uncut {
 		w.fatalf("work was stopped, but the job counts as a success")
 	}
@@ -192,19 +222,11 @@ func (w *world) record(f func(*Machine)) { w.journal = append(w.journal, f) }
 func (w *world) disturb() {
 	w.wake = w.now
 	leaseKill := w.m.LeaseEnd() - w.cfg.Span/20
-	switch what := rapid.SampledFrom([]string{"exit", "term", "revoke", "lease", "kill dlm"}).Draw(w.t, "event"); {
+	switch what := rapid.SampledFrom([]string{"exit", "signal", "signal", "revoke", "lease", "kill dlm"}).Draw(w.t, "event"); {
 	case what == "exit" && w.find(commandPID) != nil:
 		w.exit(w.find(commandPID), w.drawExit())
-	case what == "term" && !w.gotTerm && w.ending != loss:
-		w.gotTerm = true
-		w.m.Signaled(w.now, Request{Term: true})
-		w.m.ForwardTerm()
-		if w.ending == normalExit {
-			if w.succeeded && w.now >= w.endingAt+250*time.Millisecond {
-				w.want = Interrupted
-			}
-			w.begin(cancellation, w.now+w.cfg.KillAfter)
-		}
+	case what == "signal" && w.ending != loss:
+		w.signal(rapid.SampledFrom([]SignalSet{sigHup, sigInt, sigQuit, sigTerm}).Draw(w.t, "signal"))
 	case what == "revoke" && w.ending != loss:
 		w.m.Lose(w.now, Revoked)
 		w.begin(loss, min(leaseKill, w.now+w.cfg.KillAfter))
@@ -223,6 +245,40 @@ func (w *world) disturb() {
 		w.orphaned = true
 		w.m.TakeOver(w.now, killAt)
 		w.begin(loss, killAt)
+	}
+}
+
+// signal sends a signal to dlm, which passes it on, or to the command's group.
+func (w *world) signal(sig SignalSet) {
+	r := Request{Term: sig == sigTerm, InGroup: rapid.Bool().Draw(w.t, "to the group"), Signal: sig}
+	forwards := r.Term && !r.InGroup
+	if forwards && w.dlmGotTerm { // dlm would repeat it, and the model allows each process only one
+		return
+	}
+	w.received |= sig
+	w.m.Signaled(w.now, r)
+	if forwards {
+		w.dlmGotTerm = true
+		w.m.ForwardTerm()
+	}
+	for _, p := range w.procs {
+		if !forwards && p.Group == watchdogPID && p.Ignored&sig == 0 {
+			w.beginToStop(p)
+		}
+	}
+	if w.ending == normalExit {
+		w.signaled = true
+		if w.succeeded && w.now >= w.endingAt+250*time.Millisecond {
+			w.want = Interrupted
+		}
+		w.begin(cancellation, w.now+w.cfg.KillAfter)
+	}
+}
+
+// beginToStop is a process's reaction to a signal. One that survives it may still exit by itself later.
+func (w *world) beginToStop(p *proc) {
+	if p.stopTime != never {
+		p.exitAt = min(p.exitAt, w.now+p.stopTime)
 	}
 }
 
@@ -248,7 +304,7 @@ func (w *world) advance(d time.Duration) {
 	for end := w.now + d; w.now < end && !w.released; w.now += tick {
 		for _, p := range slices.Clone(w.procs) {
 			if p.exitAt <= w.now {
-				w.exit(p, Stopped)
+				w.exit(p, p.stopsWith)
 			}
 		}
 		w.expireLeftovers()
@@ -322,9 +378,7 @@ func (w *world) deliver(s Signal, p *proc) {
 	if p.terms++; p.terms > 1 {
 		w.fatalf("%+v gets a second SIGTERM", *p)
 	}
-	if p.stopTime != never {
-		p.exitAt = w.now + p.stopTime
-	}
+	w.beginToStop(p)
 	if !s.Forwarded {
 		w.checkTimeBeforeTerm(p)
 	}
