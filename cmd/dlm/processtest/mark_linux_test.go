@@ -1,8 +1,6 @@
 package processtest
 
 import (
-	"encoding/json"
-	"net"
 	"path/filepath"
 	"testing"
 
@@ -181,26 +179,4 @@ func TestMarkUnderPermissions(t *testing.T) {
 		ci job 'dlm mark --clean; dlm mark --disable; touch marked; await denied' & await marked
 		printf 'ops operate\nci acquire other\n' | dlm rights set - --yes; touch denied; wait $! || test $? = 70
 		idle; disabled iphone; dirt pixel moto iphone ipad`, `disabled slot iphone`, `slot pixel of "phones" may still be in service`)
-}
-
-// The mock answers as the control socket of a release without marks does.
-func TestMarkUnderAnOlderCommand(t *testing.T) {
-	t.Parallel()
-	socket := filepath.Join(t.TempDir(), "s")
-	listener, err := net.Listen("unix", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	go func() {
-		conn, err := listener.Accept()
-		if err != nil {
-			return
-		}
-		defer conn.Close()
-		_ = json.NewDecoder(conn).Decode(new(any))
-		_ = json.NewEncoder(conn).Encode(map[string]any{"Code": 1, "Error": `unknown operation "mark"`})
-	}()
-	addr, _ := startServer(t)
-	wantOutput(t, addr, "DLM_LOCK=phones DLM_TOKEN=1 DLM_HOLD="+socket+" exits 1 dlm mark --dirty", "too old for 'dlm mark'")
 }

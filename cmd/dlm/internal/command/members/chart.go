@@ -49,14 +49,6 @@ func NewChart(g *cli.Globals) *cobra.Command {
 	return cmd
 }
 
-// UnwrapChartCommand removes the "--" that the chart of 0.11 puts before "chart sync".
-func UnwrapChartCommand(args []string) []string {
-	if len(args) > 1 && args[0] == "--" && args[1] == "chart" {
-		return args[1:]
-	}
-	return args
-}
-
 // bootstrapOnce calls create unless the ConfigMap record exists, and then creates the record. Empty
 // servers cannot tell a new installation from one that has lost all volumes, but the record can.
 func bootstrapOnce(ctx context.Context, api *kubeapi.Client, record string, create func() error) error {

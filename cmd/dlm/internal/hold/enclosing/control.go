@@ -60,9 +60,6 @@ type Response struct {
 	Limit  uint64        // see ExceededLimit
 	Named  []client.Slot // describes Slots, for "enter" and "lease"
 
-	// These are always true. A nested dlm of 0.11 refuses --pool, --select, >= and < without them.
-	Pools, Selectors, Comparisons bool
-
 	AcceptedTokens []string
 }
 
@@ -212,7 +209,7 @@ func (s *Socket) handle(conn net.Conn, pid int) {
 			s.enter(ctx, conn, req, pid)
 			return
 		}
-		resp := Response{Pools: true, Selectors: true, Comparisons: true, AcceptedTokens: s.acceptedTokens(req.TokenProof)}
+		resp := Response{AcceptedTokens: s.acceptedTokens(req.TokenProof)}
 		err := s.order.run(ctx, conn, func(ctx context.Context) (err error) {
 			resp.Offset, err = s.run(ctx, req)
 			return err
@@ -252,11 +249,8 @@ func (s *Socket) run(ctx context.Context, req Request) (offset uint64, err error
 	case "lease": // every response reports the lease
 		return 0, nil
 	}
-	return 0, fmt.Errorf("%s %q", unknownOperation, req.Op)
+	return 0, fmt.Errorf("unknown operation %q", req.Op)
 }
-
-// unknownOperation is how every release answers the request of a newer one.
-const unknownOperation = "unknown operation"
 
 // enter admits a nested `dlm lock` of the same lock until its process has exited, and only daemons
 // still have its connection, which the command's children inherit. If the job has ended, enter does not

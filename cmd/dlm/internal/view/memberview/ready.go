@@ -12,7 +12,7 @@ import (
 func AllReady(all []Member, voters int, within time.Duration) bool {
 	voting := 0
 	for _, v := range all {
-		if v.State() != "works" || v.Lagging || !v.hasReported() || v.Silent > within {
+		if v.State() != "works" || v.Lagging || !v.reported || v.Silent > within {
 			return false
 		}
 		if v.Role != "learner" {

@@ -95,13 +95,9 @@ func (v Member) DisplayName() string {
 // member reports once a second.
 const SilentAfter = 3 * time.Second
 
-// hasReported reports whether the leader has the member's report. An older leader does not say so, but
-// then passes on a part of the report.
-func (v Member) hasReported() bool { return v.reported || v.Version != "" || v.DiskFree > 0 }
-
 func (v Member) disk() string {
 	switch {
-	case !v.hasReported(), v.DiskLevel == 0 && v.DiskFree == 0: // a new process has not checked its disk yet
+	case !v.reported, v.DiskLevel == 0 && v.DiskFree == 0: // a new process has not checked its disk yet
 		return "?"
 	case v.DiskLevel == 0 && v.DiskFree >= 10<<30:
 		return fmt.Sprintf("%dGiB free", v.DiskFree>>30)

@@ -11,12 +11,12 @@ func TestMemberDescriptions(t *testing.T) {
 		disk, state string
 	}{
 		{Member{Works: true, Ready: true}, "?", "works"}, // it has not reported yet
-		{Member{Works: true, Ready: true, Version: "1"}, "?", "works"},
-		{Member{Works: true, Ready: true, Version: "1", DiskFree: 700<<20 + 5}, "700MiB free", "works"},
-		{Member{Works: true, Ready: true, Version: "1", DiskFree: 7<<30 + 1<<29}, "7.5GiB free", "works"},
-		{Member{Works: true, Ready: true, Version: "1", DiskFree: 48<<30 + 5}, "48GiB free", "works"},
-		{Member{Version: "1", DiskLevel: 3}, "full", "catches up"},
-		{Member{Works: true, Ready: true, Disputed: true, Version: "1", DiskLevel: 1}, "no appends", "differs"},
+		{Member{Works: true, Ready: true, reported: true}, "?", "works"},
+		{Member{Works: true, Ready: true, reported: true, DiskFree: 700<<20 + 5}, "700MiB free", "works"},
+		{Member{Works: true, Ready: true, reported: true, DiskFree: 7<<30 + 1<<29}, "7.5GiB free", "works"},
+		{Member{Works: true, Ready: true, reported: true, DiskFree: 48<<30 + 5}, "48GiB free", "works"},
+		{Member{reported: true, DiskLevel: 3}, "full", "catches up"},
+		{Member{Works: true, Ready: true, Disputed: true, reported: true, DiskLevel: 1}, "no appends", "differs"},
 		{Member{Disputed: true, Silent: 2 * SilentAfter}, "?", "silent"},
 		{Member{Works: true}, "?", "catches up"}, // it has the log, and awaits its promotion
 		{Member{Unreachable: true}, "?", "silent"},
