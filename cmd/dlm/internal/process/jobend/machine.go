@@ -197,7 +197,7 @@ func (m *Machine) Exited(now time.Duration, how Exit) {
 		m.begin(exited, now, never)
 		m.leftovers = newLeftovers(m.cfg, how)
 		if how == Success {
-			clear(m.su.cutOff) // su may have been just about to reap its child
+			m.su.succeeded()
 		}
 	}
 }

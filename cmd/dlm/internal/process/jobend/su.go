@@ -2,89 +2,121 @@ package jobend
 
 import (
 	"maps"
+	"slices"
 	"time"
 )
 
-// suSessions are the sessions that `su -c` and `runuser -c` have made for steps of the job. Only its
-// su tells such a session from a daemon's, and the signal that cancels the job also ends that su. So the
-// machine looks for them while the command runs, and remembers them.
+// suSessions are the sessions that `su -c` and `runuser -c` have made for steps of the job. Such a
+// session looks like a daemon's once its su has exited, and the signal that cancels the job also ends
+// that su. So the machine looks for these sessions while the command runs, and remembers them.
 type suSessions struct {
-	// until is when each session becomes a daemon's. It is never while its su runs.
-	until map[int]time.Duration
-	// cutOff are those whose su was terminated, as by timeout(1). su then stops only its child, and waits
-	// 2 s before it reaps that.
-	cutOff   map[int]bool
-	reported map[ID]bool
-
-	// interrupted are those that a signal may have reached. They stay in the job, however their su ends.
-	interrupted map[int]bool
-	signalAt    time.Duration
-	afterSignal bool // the next table is the first since then
-	// terminated are those whose su has certainly not finished by itself. Nested steps wait for them, so
-	// they are remembered for as long as they have processes.
-	terminated map[int]bool
-	// firstSeen is when a table first showed each with its su.
-	firstSeen map[int]time.Duration
-	// unreaped is since when su has left the dead leader of each unreaped.
-	unreaped map[int]time.Duration
-
+	byID map[int]*suSession
 	// wrapper is the session of the su on the command line. It is the command's own, however that su ends.
 	wrapper int
 
-	// For guessMissedSu:
+	signalAt    time.Duration // of the last signal
+	afterSignal bool          // the next table is the first since then
+
+	reported map[ID]bool // the processes that Decision.UnderSu has listed
+	missed   missedSu
+}
+
+// suState says whether a session stays in the job.
+//
+//	         its su exits, and seems            noticeTime passes
+//	inJob ---- to have finished ----> detaching -----------------> forgotten: a daemon's
+//	  ^                                   |
+//	  +---------- outlastsItsSu ----------+
+//
+// A session without processes is forgotten in either state, unless its su still runs.
+type suState int
+
+const (
+	inJob     suState = iota // its su runs, or the session outlasts it
+	detaching                // its su seems to have finished, but a signal may yet be reported
+)
+
+// suSession is what the machine knows of one session.
+type suSession struct {
+	state    suState
+	daemonAt time.Duration // while detaching: when it is forgotten
+
+	firstSeen     time.Duration // when a table first showed it with its su, or never
+	unreapedSince time.Duration // when a table first showed its su without its leader, or never
+
+	// The remaining fields are evidence that its su has not finished by itself.
+
+	// interrupted: a signal may have reached it.
+	interrupted bool
+	// cutOff: its su had no live child when the running job was last observed. A su that gets SIGTERM, as
+	// from timeout(1), stops only its child, and waits 2 s before it reaps that child.
+	cutOff bool
+	// terminated: its su has certainly been terminated. Nested steps wait for such a session while it has processes.
+	terminated bool
+}
+
+// isInJobAt reports whether the session is still part of the job at the given time.
+func (s *suSession) isInJobAt(at time.Duration) bool { return s.state == inJob || at < s.daemonAt }
+
+// missedSu is the state of guessMissedSu.
+type missedSu struct {
 	settled bool         // there is nothing to guess
 	older   map[int]bool // the sessions of the running job's last table
 	adopted map[int]bool // the sessions whose leader dlm has adopted
 }
 
 func newSuSessions() suSessions {
-	return suSessions{
-		until: map[int]time.Duration{}, cutOff: map[int]bool{}, reported: map[ID]bool{},
-		interrupted: map[int]bool{}, terminated: map[int]bool{},
-		firstSeen: map[int]time.Duration{}, unreaped: map[int]time.Duration{}, adopted: map[int]bool{},
+	return suSessions{byID: map[int]*suSession{}, reported: map[ID]bool{}, missed: missedSu{adopted: map[int]bool{}}}
+}
+
+// keep makes a session part of the job, and returns it.
+func (s *suSessions) keep(id int) *suSession {
+	if s.byID[id] == nil {
+		s.byID[id] = &suSession{firstSeen: never, unreapedSince: never}
 	}
+	s.byID[id].state = inJob
+	return s.byID[id]
 }
 
 func (s *suSessions) signaled(now time.Duration) { s.signalAt, s.afterSignal = now, true }
 
-// isBecomingDaemon reports whether p's su seems to have finished, but a signal may yet be reported.
-func (s suSessions) isBecomingDaemon(p Process) bool {
-	return s.has(p) && s.until[p.Session] != never
+// succeeded withdraws cutOff after the command's success: su may have been just about to reap its child.
+func (s *suSessions) succeeded() {
+	for _, id := range sortedKeys(s.byID) {
+		s.byID[id].cutOff = false
+	}
 }
 
-func (s suSessions) forget(session int) {
-	delete(s.until, session)
-	delete(s.cutOff, session)
-	delete(s.interrupted, session)
-	delete(s.firstSeen, session)
-	delete(s.unreaped, session)
+// isBecomingDaemon reports whether p is in a session that is detaching.
+func (s *suSessions) isBecomingDaemon(p Process) bool {
+	return s.has(p) && s.byID[p.Session].state == detaching
 }
 
-// has excludes other users' processes, for which a cancelled job could wait for ever.
-func (s suSessions) has(p Process) bool {
-	_, known := s.until[p.Session]
+// has reports whether p is in one of the sessions. It excludes other users' processes, for which a
+// cancelled job could wait for ever.
+func (s *suSessions) has(p Process) bool {
+	_, known := s.byID[p.Session]
 	return known && !p.Foreign
 }
 
 // FoundSuSession reports the session of a process in the other Machine's Decision.UnderSu.
-func (m *Machine) FoundSuSession(session int) {
-	m.su.until[session] = never
-	m.su.interrupted[session] = true
-}
+func (m *Machine) FoundSuSession(session int) { m.su.keep(session).interrupted = true }
 
 // Adopted reports that dlm has become the parent of a session's leader, which may have exited. A su
-// that finishes by itself reaps its child.
+// that finishes by itself reaps its child, so the su of that session was terminated.
 func (m *Machine) Adopted(leader int) {
-	if _, known := m.su.until[leader]; known {
-		m.su.terminated[leader] = true
+	if session := m.su.byID[leader]; session != nil {
+		session.terminated = true
 	}
-	if m.cfg.NamesSu && !m.su.settled {
-		m.su.adopted[leader] = true
+	if m.cfg.NamesSu && !m.su.missed.settled {
+		m.su.missed.adopted[leader] = true
 	}
 }
 
 // TerminatedSuSessions returns the sessions of the last table whose su has not finished by itself.
-func (m *Machine) TerminatedSuSessions() []int { return sortedKeys(m.su.terminated) }
+func (m *Machine) TerminatedSuSessions() []int {
+	return slices.DeleteFunc(sortedKeys(m.su.byID), func(id int) bool { return !m.su.byID[id].terminated })
+}
 
 // Observe shows the machine the processes of a running job. The caller does so from time to time, and
 // at each Request.
@@ -99,7 +131,8 @@ func (m *Machine) observe(now time.Duration, t table) {
 		for _, p := range t.processes {
 			inUse[p.Session] = true
 			if p.SuSession != 0 && (m.inSession(p) || m.members.belongsToNested(p)) {
-				hasSu[p.SuSession], m.su.until[p.SuSession] = true, never
+				hasSu[p.SuSession] = true
+				m.su.keep(p.SuSession)
 				if m.cfg.NamesSu && m.su.wrapper == 0 {
 					m.su.wrapper = p.SuSession
 				}
@@ -107,95 +140,97 @@ func (m *Machine) observe(now time.Duration, t table) {
 		}
 	}
 	m.guessMissedSu(t, inUse)
-	for _, session := range sortedKeys(m.su.until) {
-		until := m.su.until[session]
-		_, hasLeader := t.byPID[session]
-		if m.su.afterSignal && m.su.signalAt < until {
-			m.su.interrupted[session] = true
+	for _, id := range sortedKeys(m.su.byID) {
+		session := m.su.byID[id]
+		_, hasLeader := t.byPID[id]
+		if m.su.afterSignal && session.isInJobAt(m.su.signalAt) {
+			session.interrupted = true
 		}
 		switch {
-		case hasSu[session]:
+		case hasSu[id]:
 			m.observeLiveSu(now, session, hasLeader)
-		case !inUse[session]:
-			m.su.forget(session) // its number may be reused
-		case m.outlastsItsSu(now, session, hasLeader):
-			m.su.until[session] = never
-		case now >= until:
-			m.su.forget(session) // a service, as after su -c 'nohup server &'
-			maps.DeleteFunc(m.members.attached, func(_ ID, in int) bool { return in == session })
-		default:
-			m.su.until[session] = min(until, now+noticeTime)
+			session.terminated = session.terminated && inUse[id]
+		case !inUse[id]:
+			delete(m.su.byID, id) // its number may be reused
+		case id == m.su.wrapper, m.outlastsItsSu(now, session, hasLeader):
+			session.state = inJob
+		case session.state == inJob:
+			session.state, session.daemonAt = detaching, now+noticeTime
+		case now >= session.daemonAt:
+			delete(m.su.byID, id) // a service, as after su -c 'nohup server &'
+			maps.DeleteFunc(m.members.attached, func(_ ID, in int) bool { return in == id })
 		}
 	}
 	m.su.afterSignal = false
-	maps.DeleteFunc(m.su.terminated, func(session int, _ bool) bool { return !inUse[session] })
 }
 
 // observeLiveSu recognizes a terminated su by the child that it does not reap.
-func (m *Machine) observeLiveSu(now time.Duration, session int, hasLeader bool) {
+func (m *Machine) observeLiveSu(now time.Duration, session *suSession, hasLeader bool) {
 	if m.phase == running {
-		m.su.cutOff[session] = !hasLeader
+		session.cutOff = !hasLeader
 	}
-	if _, seen := m.su.firstSeen[session]; !seen {
-		m.su.firstSeen[session] = now
+	if session.firstSeen == never {
+		session.firstSeen = now
 	}
 	if hasLeader && m.hasMissedSignal(now, session) {
-		delete(m.su.interrupted, session)
+		session.interrupted = false
 	}
-	switch since, seen := m.su.unreaped[session]; {
+	switch {
 	case hasLeader:
-	case !seen:
-		m.su.unreaped[session] = now
-	case now >= since+noticeTime:
-		m.su.terminated[session] = true
+	case session.unreapedSince == never:
+		session.unreapedSince = now
+	case now >= session.unreapedSince+noticeTime:
+		session.terminated = true
 	}
 }
 
 // hasMissedSignal reports whether a su that is still at work has probably begun after the signal. A trap
-// can start su before dlm learns of a signal to the group. If su did get it, Adopted will tell.
-func (m *Machine) hasMissedSignal(now time.Duration, session int) bool {
+// can start su before dlm learns of a signal to the group. If su did get the signal, Adopted reports that.
+func (m *Machine) hasMissedSignal(now time.Duration, session *suSession) bool {
 	if m.phase != running || m.forwards > 0 || m.terms.forwarded[m.cfg.Group] {
-		return false // dlm looks before it sends a signal itself
+		return false // dlm reads the table before it sends a signal itself
 	}
-	isNew := m.su.firstSeen[session] >= m.su.signalAt-noticeTime
+	isNew := session.firstSeen >= m.su.signalAt-noticeTime
 	return isNew && now >= m.su.signalAt+noticeTime
 }
 
-// outlastsItsSu reports whether a session stays in the job although its su has exited.
-func (m *Machine) outlastsItsSu(now time.Duration, session int, hasLeader bool) bool {
+// outlastsItsSu reports whether a step's session stays in the job although its su has exited.
+func (m *Machine) outlastsItsSu(now time.Duration, session *suSession, hasLeader bool) bool {
 	switch {
-	case session == m.su.wrapper, m.su.terminated[session]:
+	case session.terminated:
 		return true
 	case !m.mayBeEnding():
 		return false
-	case m.su.interrupted[session], hasLeader:
+	case session.interrupted, hasLeader:
 		return true
-	case m.phase == exited && m.su.cutOff[session]:
+	case m.phase == exited && session.cutOff:
 		return true
 	}
-	return m.Killing(now) && m.su.until[session] == never // the SIGKILL may have ended su
+	return m.Killing(now) && session.state == inJob // the SIGKILL may have ended su
 }
 
-// guessMissedSu handles a command that ends before any table has shown the su of its command line at
-// work. su exits at once if it gets two signals, as under timeout(1). A daemon of that same moment looks
-// like its session, but to stop that is better than to run two jobs at once. A su that succeeds has reaped
-// its child, unlike the parent of most daemons.
+// guessMissedSu handles a command that ends before any table has shown the su of its command line. That
+// happens because su exits at once if it gets two signals, as under timeout(1).
+//
+// A daemon that starts at the same moment looks like su's session. Stopping that daemon is better than
+// running two jobs at once. After a success the two differ: su has reaped its child, but dlm has adopted
+// the leader of most daemons.
 func (m *Machine) guessMissedSu(t table, sessions map[int]bool) {
 	_, commandRuns := t.byPID[m.command]
 	showsSu := some(t.processes, func(p Process) bool { return p.ChildOfSu || p.SuSession != 0 })
 	switch {
-	case m.su.settled, showsSu:
-		m.su.settled = true
+	case m.su.missed.settled, showsSu:
+		m.su.missed.settled = true
 	case m.phase == exited, m.phase == cancelled:
-		m.su.settled = true
+		m.su.missed.settled = true
 		for _, p := range t.processes {
-			isDaemon := m.su.older[p.Session] || m.leftovers.succeeded && m.su.adopted[p.Session]
+			isDaemon := m.su.missed.older[p.Session] || m.leftovers.succeeded && m.su.missed.adopted[p.Session]
 			if m.mayBeLeftBySu(t, p) && !isDaemon {
 				m.FoundSuSession(p.Session)
 			}
 		}
 	case commandRuns && !m.mayBeEnding():
-		m.su.older = sessions
+		m.su.missed.older = sessions
 	}
 }
 
