@@ -35,9 +35,9 @@ func (k *Credentials) add(flags *pflag.FlagSet) {
 	})
 }
 
-// set takes the merged settings. It refuses one that is given but empty, and so would turn off TLS or
-// authentication. An empty credential may switch to the other kind, as in --token-file= with a client
-// certificate.
+// set stores the merged settings. It refuses a setting that is given but empty, because that would turn
+// off TLS or authentication. The exception is a switch to the other kind of credential, as in
+// --token-file= with a client certificate.
 func (k *Credentials) set(values config.Values) {
 	authenticates := values[config.Cert].Text != "" || values[config.TokenFile].Text != ""
 	k.each(func(flag, variable, _ string, value *string) {

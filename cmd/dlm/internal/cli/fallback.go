@@ -30,10 +30,10 @@ func (g *Globals) fallbackTokens(session uint64) []string {
 	return slices.DeleteFunc(tokens, func(token string) bool { return token == current })
 }
 
-// AsSessionEnd turns a failed authentication into the loss of a script's session, if the leader says
-// that no session uses the expired token. The client has then tried the session's saved tokens too.
-// The session may still be alive under a token that this machine has never seen, and without any saved
-// token that is likely.
+// AsSessionEnd turns a failed authentication into the loss of a script's session, if the leader says that
+// no session uses the expired token. By then the client has also tried the session's saved tokens. If
+// there are no saved tokens, AsSessionEnd returns err unchanged: the session is then probably alive under
+// a token that this machine has never seen.
 func (g *Globals) AsSessionEnd(session uint64, err error) error {
 	unused := func(e *client.ServerError) bool {
 		_, marked := refusal.Unused(e)

@@ -12,8 +12,8 @@ import (
 	"dlm/internal/shell"
 )
 
-// Attended reports whether a person reads the messages. Anywhere else a valid command adds none,
-// because cron mails every line.
+// Attended reports whether a person reads the messages at a terminal. Otherwise a successful command
+// prints no notes, because cron mails every line.
 func (g *Globals) Attended() bool { return !g.Quiet && stdio.IsTerminal(os.Stderr) }
 
 // Notef tells a person at a terminal what a command has done.

@@ -133,8 +133,9 @@ func (g *Globals) needsRecord() bool {
 	return g.UsesCluster() || g.settings.Values[config.TokenFile].Text != ""
 }
 
-// mustExport leaves out the caller's own variables, unless they complete a cluster. The output of
-// --export may be saved for another shell, which has its own.
+// mustExport reports whether --export prints a variable. It omits those that the caller has set itself,
+// unless a configured cluster is in use. The output may be saved for another shell, which has its own
+// variables.
 func (g *Globals) mustExport(v config.Variable) bool {
 	for k, value := range g.settings.Values {
 		if k != config.Name && k.Variable() == v.Name && value.Source == "--"+string(k) {

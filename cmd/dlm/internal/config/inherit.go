@@ -77,7 +77,7 @@ func (h inheritance) unchanged(vars Values, k Key) bool {
 	return vars[k].Text != "" && vars[k].Text == h.Get(field)
 }
 
-// setByDLM reports whether a variable is dlm's, and not the user's.
+// setByDLM reports whether an enclosing dlm has set a variable, rather than the user.
 func (h inheritance) setByDLM(vars Values, k Key) bool {
 	return h.unchanged(vars, k) && !slices.Contains(h.Values[fieldOwn], string(k))
 }
@@ -87,7 +87,8 @@ func (h inheritance) hasOtherFile(file string) bool {
 	return file != "" && h.Has(fieldFile) && file != h.Get(fieldFile)
 }
 
-// newChoice returns the cluster that the user's variables have chosen since, in place of dlm's address.
+// newChoice returns the name of the cluster that the user has chosen, by DLM_CLUSTER or DLM_CLUSTERS_FILE,
+// since an enclosing dlm passed on its address. That choice replaces the address.
 func (h inheritance) newChoice(in Input, flags, vars Values) (name Value, err error) {
 	otherFile := h.hasOtherFile(in.Env[FileVariable])
 	otherName := vars.has(Name) && !h.unchanged(vars, Name)

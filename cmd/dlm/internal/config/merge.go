@@ -94,8 +94,8 @@ func (s Settings) leavesOriginOfToken(in Input) bool {
 	return inherited && !origin.Admits(s.Values[Server].Text, s.Values[CA].Text)
 }
 
-// takesOwnCredentials reports whether a nested command leaves the inherited cluster, and takes along the
-// credentials of the user's variables, as it would outside the job.
+// takesOwnCredentials reports whether a nested command calls a cluster other than the inherited one with
+// the credentials in the user's own variables, as it would outside the job.
 func takesOwnCredentials(flags, vars, cluster Values) bool {
 	switch {
 	case flags.has(Name):

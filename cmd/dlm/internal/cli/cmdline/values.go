@@ -13,10 +13,10 @@ import (
 // Duration returns a flag value for a non-negative duration.
 func Duration(to *time.Duration) pflag.Value { return durationValue{to} }
 
-// PositiveDuration is like duration, but rejects 0.
+// PositiveDuration is like Duration, but rejects 0.
 func PositiveDuration(to *time.Duration) pflag.Value { return positiveDurationValue{durationValue{to}} }
 
-// ConnectTimeout is like duration, and sets given if the flag is passed.
+// ConnectTimeout is like Duration, and sets given if the flag is passed.
 func ConnectTimeout(to *time.Duration, given *bool) pflag.Value {
 	return connectTimeoutValue{durationValue{to}, given}
 }

@@ -9,15 +9,16 @@ import (
 	"dlm/internal/shell"
 )
 
-// offers collects completions whose text other clients have chosen. bash inserts the common beginning of
-// several completions unquoted, and evaluates the line at the next Tab.
+// offers collects completions that other clients have named, and which may therefore contain shell code.
+// That is dangerous, because bash inserts the common prefix of several completions unquoted, and evaluates
+// the line at the next Tab.
 type offers struct {
 	lines []string
 	words map[string]bool
 }
 
-// add takes a word, which a tab and a description may follow. It skips a word that a shell would not
-// take literally. It also skips a repeated one, whose description would be part of the common beginning.
+// add takes a line of the form WORD or WORD<tab>DESCRIPTION. It skips a word that a shell would not take
+// literally. It also skips a duplicate word, because the descriptions would then enter the common prefix.
 func (o *offers) add(line string) {
 	word, description, described := strings.Cut(line, "\t")
 	if !isLiteral(word) || o.words[word] {

@@ -22,7 +22,7 @@ const (
 	Signal      = 128 // + the number of the signal that ended the command, or dlm
 )
 
-// Error makes dlm exit with a code. If err is nil, nothing is printed.
+// Error makes dlm exit with a code. If Err is nil, nothing is printed.
 type Error struct {
 	Code int
 	Err  error

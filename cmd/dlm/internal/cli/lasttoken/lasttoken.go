@@ -38,7 +38,7 @@ func directory() string {
 	return filepath.Join(parent, fmt.Sprint("dlm-tokens-", os.Geteuid()))
 }
 
-// path is not usable if another user could read or replace the file.
+// path returns the file of the copy. It is not usable if another user could read or replace that file.
 func (s Store) path() (path string, usable bool) {
 	if s.TokenFile == "" || s.Session == 0 {
 		return "", false

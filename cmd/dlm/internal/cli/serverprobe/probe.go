@@ -75,8 +75,8 @@ func AwaitServer(ctx context.Context, g *cli.Globals) error {
 }
 
 // ServerStatuses reports each server's own status when none of them serves. It is empty if none runs.
-// told has what the authenticated client has learned, by address. The other servers are asked without
-// credentials, and may withhold their reason.
+// told maps addresses to the statuses that the authenticated client has received. The other servers are
+// asked without credentials, and may withhold the reason why they do not serve.
 //
 // If a leader answers and lacks a quorum, it reports that instead. Otherwise it adds no advice: servers
 // that this client cannot reach may have a quorum.

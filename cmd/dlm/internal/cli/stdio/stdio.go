@@ -69,7 +69,7 @@ func (q *messageQueue) drain() {
 	}
 }
 
-// take empties the queue. If it was empty, the previous write was the last.
+// take empties the queue. If the queue was already empty, all messages have been written.
 func (q *messageQueue) take() (p []byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

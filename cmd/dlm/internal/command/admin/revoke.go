@@ -126,7 +126,8 @@ func (f *revokeFlags) check(cmd *cobra.Command, args []string) error {
 
 func (f *revokeFlags) namesNoHold() bool { return f.token == 0 && f.session == 0 && !f.all }
 
-// spellings names no token, because only the operator knows which holder has been checked.
+// spellings advises the flags that select the holds to revoke. It proposes no token, because only the
+// operator knows which holder has been checked.
 func (f *revokeFlags) spellings(lock string) string {
 	return fmt.Sprintf("To revoke one hold, add its token from '%s':  --token TOKEN\n"+
 		"To revoke whoever holds the lock, add:  --all", "dlm locks "+shell.Quote(lock))

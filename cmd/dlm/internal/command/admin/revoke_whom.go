@@ -14,8 +14,8 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// A person at a terminal is told whom a revocation hits. That takes reads before it, which may all
-// fail: the caller needs no permission for them.
+// At a terminal, `dlm revoke` names the holders that it has revoked. It reads their names before the
+// revocation. Any of these reads may fail, because the caller may lack the permission to read.
 
 // holdersOf names the holders of a lock, by token.
 func holdersOf(ctx context.Context, c *client.Client, lock string) map[uint64]string {
@@ -85,7 +85,7 @@ func ownerOf(ctx context.Context, g *cli.Globals, c *client.Client, id uint64) (
 // maxNamed bounds the holders that are named.
 const maxNamed = 10
 
-// losers lists those of the holders whose tokens were revoked.
+// losers lists the holders whose tokens were revoked.
 func losers(holders map[uint64]string, tokens []uint64) string {
 	var names []string
 	for _, token := range tokens {

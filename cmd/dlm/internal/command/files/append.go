@@ -206,11 +206,11 @@ func (a *appender) copyLines(ctx context.Context) error {
 	}
 }
 
-// signalLag is how much later than the producer dlm may learn of a signal to both.
+// signalLag is how much later than the input's producer dlm may notice a signal that was sent to both.
 const signalLag = 250 * time.Millisecond
 
-// endedBySignal reports whether a signal explains the end of the input. It waits for one only if an
-// unfinished line depends on that.
+// endedBySignal reports whether a signal explains the end of the input. If the last line is incomplete, it
+// first waits briefly for a late signal.
 func (a *appender) endedBySignal(ctx context.Context) bool {
 	if wholeLines(a.in.pending) < len(a.in.pending) {
 		select {
@@ -237,8 +237,8 @@ func (a *appender) whileHeld(ctx context.Context) (context.Context, func()) {
 	return ctx, func() { stop(); cancel(nil) }
 }
 
-// store appends the first n pending bytes. A rejection tells it the limit append-bytes, which the
-// caller may lack the permission to read.
+// store appends the first n pending bytes. It learns the limit append-bytes from a rejection, because the
+// caller may lack the permission to read the limits.
 func (a *appender) store(ctx context.Context, n int) error {
 	for n > 0 {
 		piece := a.in.pending[:min(n, a.most)]

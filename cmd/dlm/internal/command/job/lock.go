@@ -44,7 +44,7 @@ type jobFlags struct {
 }
 
 // NewLock returns `dlm lock`, which sets interrupt to a Ctrl-C that dlm must pass on when it exits.
-// typed has the arguments of dlm by the time that it runs.
+// By the time that the command runs, typed must hold dlm's command line.
 func NewLock(g *cli.Globals, typed *[]string, interrupt *supervise.Interrupt) *cobra.Command {
 	f := &jobFlags{killAfter: supervise.DefaultKillAfter, linger: supervise.DefaultLinger}
 	cmd := &cobra.Command{

@@ -37,7 +37,8 @@ func (f *jobFlags) checkSlotFlags(names []string) error {
 	return nil
 }
 
-// checkPoolHasNames spares a job with --disable-on-exit the wait for slots that it would refuse.
+// checkPoolHasNames refuses --disable-on-exit for a pool without named slots, before the job waits for
+// that pool.
 func (f *jobFlags) checkPoolHasNames(ctx context.Context, c *client.Client, name string) error {
 	if len(f.disableOn) == 0 {
 		return nil

@@ -66,7 +66,7 @@ func bootstrapCluster(ctx context.Context, g *cli.Globals, c *client.Client, exp
 	return err
 }
 
-// sayOperator tells a caller that the new cluster's permissions name it.
+// sayOperator tells the caller that only its certificate has access, if the new cluster has permissions.
 func sayOperator(ctx context.Context, c *client.Client) {
 	ctx, cancel := cli.WithDetailTimeout(ctx)
 	defer cancel()

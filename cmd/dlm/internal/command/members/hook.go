@@ -19,9 +19,9 @@ import (
 	"dlm/internal/reach"
 )
 
-// hook shrinks the cluster before every rollback of Helm and every sync of Argo CD. Most of those
-// delete no pod, and some are the repair of a broken cluster. So a hook fails only where going on
-// could take the quorum of a working cluster.
+// hook shrinks the cluster before every rollback of Helm and every sync of Argo CD. Most of those delete
+// no pod, and some repair a broken cluster. So a hook fails only if the rollback or sync could cost a
+// healthy cluster its quorum.
 type hook struct {
 	g    *cli.Globals
 	pods []string // those that exist afterwards
@@ -31,7 +31,8 @@ type hook struct {
 // inRollbackHook reports whether the chart runs 'dlm members keep' before a rollback.
 func inRollbackHook() bool { return os.Getenv("DLM_CHART_SKIP_WITHOUT_QUORUM") != "" }
 
-// beforeRollback goes on after a failed TLS handshake too: a rollback is how to give up turning on TLS.
+// beforeRollback is the hook of a Helm rollback. It ignores even a failed TLS handshake, because a
+// rollback is how an operator abandons an attempt to turn on TLS.
 func (h hook) beforeRollback() error {
 	return h.g.WithClient(func(ctx context.Context, c *client.Client) error {
 		_, err := listOnce(ctx, h.g, c)
@@ -49,7 +50,8 @@ func (h hook) beforeRollback() error {
 	})
 }
 
-// beforeSync also runs before the first sync, when not even its certificate may exist.
+// beforeSync is the hook of a sync. It also runs before the first sync, when its certificate may not exist
+// yet.
 func (h hook) beforeSync() error {
 	answered := false
 	err := h.g.WithClient(func(ctx context.Context, c *client.Client) error {

@@ -97,7 +97,7 @@ func delayTable(w io.Writer, all []View) {
 	}
 }
 
-// warnIfBlocked names the ways out of a state that no release will end. v may be nil.
+// warnIfBlocked says how to unblock a pool whose waiters no release can help. v may be nil.
 func warnIfBlocked(ctx context.Context, c *client.Client, v *View) {
 	switch {
 	case v == nil:

@@ -88,7 +88,8 @@ func (ch *change) enable(ctx context.Context, c *client.Client, e client.Enablin
 	return err
 }
 
-// enableOneReason enables slots of a cluster in which each has one reason, and which can only remove that.
+// enableOneReason is the fallback for log format 10, in which a slot has only one reason, and enabling the
+// slot always removes it.
 func (ch *change) enableOneReason(ctx context.Context, c *client.Client, e client.Enabling, by client.PoolOption) error {
 	switch {
 	case e.Selector != "":

@@ -53,7 +53,7 @@ type selection struct {
 	Skipped []disabledView `json:"skipped" doc:"the other chosen slots that are disabled, and stay so"`
 }
 
-// choose returns the names of some matches of --select, and notes them as changed.
+// choose returns the names of the matches of --select that are wanted, and records those slots as changed.
 func (ch *change) choose(wanted func(slot uint64) bool) (names []string) {
 	for _, slot := range ch.matches {
 		if wanted(slot.Number) {

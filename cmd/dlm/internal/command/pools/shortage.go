@@ -12,7 +12,8 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// The waiters of a shortage delay nobody else, so these messages advise no revocation.
+// A shortage is a group of waiters for which too few matching slots are in service. They delay no other
+// waiter, so these messages advise no revocation.
 
 const shortageAdvice = "No release helps these waiters. Enable their slots when the reasons for disabling them are gone."
 

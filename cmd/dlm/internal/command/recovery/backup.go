@@ -159,7 +159,7 @@ backup and exits with 74.`,
 
 func printWarning(err error) { fmt.Fprintln(stdio.Stderr, "dlm: warning:", explain.Text(err)) }
 
-// printSeries stands in for ls, which the container image lacks.
+// printSeries lists the backups in a directory, because the container image has no ls.
 func printSeries(s series, out *output.Format) error {
 	files, err := s.files()
 	if err != nil {

@@ -92,7 +92,8 @@ func verifyWritten(temp string) (BackupView, error) {
 	return newBackupView(temp, in.n, h), err
 }
 
-// verifyNewer lets scheduled backups go on when the servers are upgraded before this program.
+// verifyNewer verifies a backup in a format that this dlm does not know. Scheduled backups thus continue
+// if the servers are upgraded before dlm.
 func verifyNewer(f *os.File) (BackupView, error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return BackupView{}, err

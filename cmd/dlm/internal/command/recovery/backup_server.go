@@ -20,7 +20,7 @@ const confirmTimeout = time.Minute
 type serverBackup struct {
 	g       *cli.Globals
 	client  *client.Client       // nil at first. All calls share it, because a token from a pipe can be read only once
-	toFile  bool                 // if so, it counts only after confirm
+	toFile  bool                 // if so, the server records the backup only after confirm
 	receipt client.BackupReceipt // of the latest attempt
 }
 

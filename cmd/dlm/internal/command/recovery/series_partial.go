@@ -70,8 +70,8 @@ func (p *partialBackup) begin() error {
 	return err
 }
 
-// removeLeftovers spares other clusters' directories. Their runs may be on another machine, and some
-// shares do not show that machine's locks.
+// removeLeftovers deletes the temporary directories of this cluster's killed runs. It spares those of
+// other clusters: their runs may be on another machine, whose file locks some network shares do not show.
 func (p *partialBackup) removeLeftovers() error {
 	entries, err := os.ReadDir(p.parent)
 	for _, entry := range entries {

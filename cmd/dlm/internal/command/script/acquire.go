@@ -224,7 +224,8 @@ func acquireInSession(
 	}
 }
 
-// waitInSession ends the attachment's turn and waits for a lock, unless another one is or gets revoked.
+// waitInSession lets the script's other commands attach again, and waits for a lock. It fails if another
+// lock of the session is revoked, before or during the wait.
 func waitInSession(
 	ctx context.Context, g *cli.Globals, attached *scripthold.Attachment, name string, f *acquiring.Flags,
 	opts []client.LockOption,

@@ -11,7 +11,8 @@ import (
 	"dlm/internal/label"
 )
 
-// noDeadlock names the cycles that the search ignores, because its silence would suggest that there are none.
+// noDeadlock is the message if no cycle is found. It names the kinds of cycle that the search ignores,
+// because the user would otherwise assume that there are none.
 const noDeadlock = "found no deadlock. The search ignores a cycle that a timeout or hold limit ends within a minute,\n" +
 	"even if its jobs keep retrying. 'dlm locks' shows who waits."
 

@@ -154,7 +154,8 @@ func mistakesWatchForFormat(prefix string) bool {
 // lockSource selects the locks to list.
 type lockSource func(c *client.Client, prefix string) listing.Reader[client.LockInfo]
 
-// explainingExactName reads the lock whose name is the prefix again with explanations, if it has waiters.
+// explainingExactName adds the server's explanations to the lock whose name equals the prefix, if it has
+// waiters. That takes a second read.
 func explainingExactName(source lockSource) lockSource {
 	return func(c *client.Client, prefix string) listing.Reader[client.LockInfo] {
 		return func(ctx context.Context) iter.Seq2[client.LockInfo, error] {

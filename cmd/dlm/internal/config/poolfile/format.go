@@ -27,7 +27,7 @@ func Format(pool string, slots []client.Slot) string {
 
 const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
-// keywords are no texts to other programs that read YAML.
+// keywords need quotes, because other YAML parsers read them as Booleans or as null.
 var keywords = []string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}
 
 // scalar quotes all but plain words. YAML knows each escape that Go uses for valid UTF-8.

@@ -140,7 +140,7 @@ func setField(slot *inventory.Slot, key, text string) (err error) {
 	return err
 }
 
-// pasted undoes what a web page adds to a value.
+// pasted removes the no-break and zero-width spaces of a value that was copied from a web page.
 var pasted = strings.NewReplacer("\u00a0", " ", "\u200b", "")
 
 // text returns a value as typed. It refuses the forms in which YAML would silently drop a part of it.

@@ -16,7 +16,8 @@ var (
 	jsonEscape = lazy.Regexp(`(?i)\\ud[89ab]..\\ud[c-f]..|\\.`)
 )
 
-// asYAML11 keeps the line numbers. Values are read as text, so the versions' types do not matter.
+// asYAML11 translates a file for the parser, and keeps its line numbers. The two versions of YAML infer
+// types differently, but that does not matter, because all values are read as text.
 func asYAML11(text string) string {
 	text = strings.TrimPrefix(text, "\ufeff")
 	if json.Valid([]byte(text)) { // so every backslash is in a string

@@ -12,7 +12,7 @@ import (
 	"dlm/internal/lazy"
 )
 
-// Form ends each error that another format, encoding or kind of indent can cause.
+// Form describes a valid file. It ends each error that a wrong format, encoding or indentation can cause.
 const Form = "The file must be YAML or JSON, not CSV or a spreadsheet, and in UTF-8, or in UTF-16 with a\n" +
 	"byte order mark. Indent and separate with plain spaces, not with tabs or no-break spaces."
 

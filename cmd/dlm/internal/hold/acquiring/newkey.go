@@ -9,7 +9,7 @@ import (
 	"dlm/cmd/dlm/internal/view/explain"
 )
 
-// keyPatience exceeds the time for which a server puts off fetching an issuer's keys again.
+// keyPatience is longer than a server's minimum interval between two fetches of an issuer's keys.
 const keyPatience = 15 * time.Second
 
 // awaitKey calls open within openContext. It repeats that while the servers respond, but lack the

@@ -20,8 +20,8 @@ import (
 // A cluster opens no session while it lacks a quorum, or waits after a restore. A job that is willing
 // to wait for its lock should wait for that too. A wrong address must still fail soon.
 
-// openContext bounds the opening of a session by --connect-timeout. With --wait, the default timeout ends
-// once a member has answered, and dlm says why it waits. ctx must end with --wait.
+// openContext bounds the opening of a session by --connect-timeout. With --wait, the default timeout no
+// longer applies once a member has answered, and dlm says why it waits. ctx must end with --wait.
 func (f *Flags) openContext(ctx context.Context, g *cli.Globals, c *client.Client) (context.Context, context.CancelFunc) {
 	if f.Wait == 0 {
 		return g.WithTimeout(ctx)
@@ -71,7 +71,7 @@ func reportOutage(ctx context.Context, g *cli.Globals, c *client.Client, answere
 	}
 }
 
-// whyNoSession asks the cluster why it opens no session, and reports whether a member has told that.
+// whyNoSession asks the cluster why it opens no session, and reports whether a member has answered.
 // The reason is empty for a full disk, which watchDisk reports.
 func whyNoSession(ctx context.Context, c *client.Client) (why string, told bool) {
 	ctx, cancel := cli.WithDetailTimeout(ctx)

@@ -15,9 +15,10 @@ import (
 	"dlm/internal/shell"
 )
 
-// ConfirmDisabled reports whether the slots of a released hold have its reason, and warns if not. A release
-// adds none if the hold or its permission is lost, or in a drain below log format 11. That a slot is out
-// of service says nothing, because a drain ends.
+// ConfirmDisabled reports whether the release of a hold has disabled its slots for the reason why, and
+// warns if not. A release disables nothing if the hold or its permission was lost, or if the slot was
+// draining in log format 10. So it looks for the reason: a slot that is merely out of service may return
+// when its drain ends.
 func ConfirmDisabled(l *client.Lock, why string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(ReleaseTimeout))
 	defer cancel()

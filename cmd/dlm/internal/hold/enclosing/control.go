@@ -252,9 +252,9 @@ func (s *Socket) run(ctx context.Context, req Request) (offset uint64, err error
 	return 0, fmt.Errorf("unknown operation %q", req.Op)
 }
 
-// enter admits a nested `dlm lock` of the same lock until its process has exited, and only daemons
-// still have its connection, which the command's children inherit. If the job has ended, enter does not
-// respond.
+// enter admits a nested `dlm lock` of the same lock. The entry lasts until that process has exited, and
+// until its children, which inherit the connection, have closed it or become daemons. If the job has
+// ended, enter does not respond.
 func (s *Socket) enter(ctx context.Context, conn net.Conn, req Request, pid int) {
 	out := json.NewEncoder(conn)
 	if s.l.Shared() && !req.Shared {

@@ -35,7 +35,7 @@ func (g *gate) selectSlots(from admitted, e Entry) (slots []uint64, err error) {
 const SeparateAdvice = "For another kind of slot, nest a 'dlm lock' with --select and --separate: it gets a hold of its own"
 
 // adviseSeparate adds SeparateAdvice to a refusal, unless the hold has enough matches, or no named slots.
-// The nested command adds it, because the enclosing one may be older than the flag.
+// The nested command adds it, because the enclosing dlm's refusal does not have it.
 func adviseSeparate(refusal error, e Entry, held []client.Slot) error {
 	if e.Selector == "" || len(held) == 0 || lockview.Matching(held, e.Selector).Len() >= e.Weight {
 		return refusal
@@ -43,8 +43,8 @@ func adviseSeparate(refusal error, e Entry, held []client.Slot) error {
 	return fmt.Errorf("%w\n%s", refusal, SeparateAdvice)
 }
 
-// lend describes slots for a nested command. The next one finds them dirty, because the gate does not
-// learn how a command ends.
+// lend describes slots for a nested command. Later nested commands get these slots as dirty, because the
+// gate does not learn how a command ends.
 func (a admitted) lend(slots []uint64) (named []client.Slot) {
 	for i, slot := range a.lendable {
 		if slices.Contains(slots, slot.Number) {

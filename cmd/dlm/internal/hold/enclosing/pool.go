@@ -16,8 +16,9 @@ import (
 // It outlasts a failover.
 const poolLookupTime = 3 * time.Second
 
-// findPool asks the server whether the lock is a pool, if that decides about an entry. A job that has
-// begun to number slots under its exclusive hold may go on, even if a pool is defined later.
+// findPool asks the server whether the lock is a pool, if the answer affects the entry. Once a job has
+// divided slots under its exclusive hold as in a plain semaphore, it continues so, even if a pool is
+// defined later.
 func (s *Socket) findPool(ctx context.Context, e Entry) error {
 	if !s.gate.dependsOnPool(e) || s.numbersSlots.Load() {
 		return nil

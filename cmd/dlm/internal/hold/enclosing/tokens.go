@@ -35,7 +35,8 @@ func AcceptedTokens(current string) []string {
 	return resp.AcceptedTokens
 }
 
-// proofOf is a hash, because the enclosing dlm may have another identity.
+// proofOf returns the proof that a process has a token. It is a hash, because the enclosing dlm may have
+// another identity, and must not learn the token.
 func proofOf(token string) []byte {
 	hash := sha256.Sum256([]byte("control socket " + token))
 	return hash[:]

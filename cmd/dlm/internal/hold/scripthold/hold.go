@@ -68,7 +68,7 @@ func (f *Flags) Find(name string) (h Hold, err error) {
 	return h, err
 }
 
-// FindAttachable is like find, but requires a session that this command may attach to.
+// FindAttachable is like Find, but requires a session that this command may attach to.
 func (f *Flags) FindAttachable(name string) (Hold, error) {
 	h, err := f.Find(name)
 	switch {
@@ -147,8 +147,7 @@ func attachWithin(ctx context.Context, g *cli.Globals, f *acquiring.Flags, sessi
 	return &Attachment{c, s, done, last}, nil
 }
 
-// FindIn returns the session's lock for h and fills in h.token. It returns nil if there is no such
-// hold.
+// FindIn returns the session's lock for h, and fills in h.Token. It returns nil if there is no such hold.
 func (h *Hold) FindIn(s *client.Session) *client.Lock {
 	for _, l := range s.Locks() {
 		if l.Name() == h.Lock && (h.Token == 0 || h.Token == l.Token()) {

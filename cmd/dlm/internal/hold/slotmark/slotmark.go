@@ -6,8 +6,8 @@
 //	  ^                       | ^                                    |
 //	  +------ Say(Dirty) -----+ +------------ Say(Clean) ------------+
 //
-// Only the job knows the state of its device, so nothing but its word leads to clean. Whatever may have
-// disturbed the device since then voids that word. Nothing undoes Say(Disable).
+// Only the job knows the state of its device, so only the job's own mark makes the slots clean. Any event
+// that may have disturbed the device since then voids that mark. Nothing undoes Say(Disable).
 package slotmark
 
 import (
@@ -58,7 +58,7 @@ const (
 // Machine follows one hold. The zero value is ready for use. It is not safe for concurrent use.
 type Machine struct {
 	said   Mark  // the last of Clean and Dirty, or ""
-	voided Cause // the first since then; it matters only for Clean
+	voided Cause // the first Cause since that mark; it matters only for Clean
 
 	disable bool
 	why     string
@@ -103,11 +103,12 @@ func (m *Machine) Signaled() { m.void(Signal) }
 
 func (m *Machine) void(why Cause) { m.voided = cmp.Or(m.voided, why) }
 
-// Soiled reports whether the job has said that the slots are unfit, whatever they were at the grant.
+// Soiled reports whether the job has marked the slots as dirty or disabled, whatever they were at the
+// grant.
 func (m *Machine) Soiled() bool { return m.said == Dirty || m.disable }
 
-// Ending is what dlm knows once the job has ended. A loss and a process that outlives the command void
-// even a later mark, because the job cannot make up for either.
+// Ending is what dlm knows once the job has ended. A lost lock, or a process that outlives the command,
+// voids the mark Clean even if that mark came later.
 type Ending struct {
 	Lost     bool
 	Outlived bool

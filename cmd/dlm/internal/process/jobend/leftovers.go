@@ -9,7 +9,8 @@ const DefaultLinger = 10 * time.Minute
 // the leftovers of a failure are cancelled, and those of a success are named to the user.
 const settleTime = 2 * time.Second
 
-// leastLinger outlasts the time for which the service of a finished su still counts as part of the job.
+// leastLinger is longer than noticeTime. For that long, a service that a finished su has started still
+// counts as part of the job.
 const leastLinger = 2 * noticeTime
 
 // Cut says why the work of a command that has succeeded was not completed.
@@ -38,7 +39,8 @@ func newLeftovers(cfg Config, how Exit) leftovers {
 	return l
 }
 
-// interrupt ignores a signal that the command may have handled before it exited.
+// interrupt records a signal during the wait. It ignores one that is reported right after the exit,
+// because the command may have handled that signal.
 func (l *leftovers) interrupt(sinceExit time.Duration) {
 	if l.succeeded && sinceExit >= noticeTime {
 		l.cut = Interrupted

@@ -11,7 +11,8 @@ type ID struct {
 	Started uint64
 }
 
-// Process is a live descendant of the command, or the command itself. The watchdog is none.
+// Process is a live descendant of the command, or the command itself. The job's own watchdog is never
+// listed.
 type Process struct {
 	ID
 	Parent, Group, Session int
@@ -81,7 +82,7 @@ type Machine struct {
 	forwards          int // SIGTERMs that the next Step has to pass on
 
 	commandExited bool
-	survivors     []Process // the first table since then that was not empty
+	survivors     []Process // the first table after the command's exit that was not empty
 
 	leftovers leftovers
 	members   members
@@ -149,7 +150,8 @@ type Request struct {
 	Signal SignalSet
 }
 
-// Signaled reports such a signal. While the command runs, it only matters for how its exit is taken.
+// Signaled reports a Request. While the command runs, that only decides whether its exit counts as a
+// cancellation.
 func (m *Machine) Signaled(now time.Duration, r Request) {
 	m.su.signaled(now)
 	m.gotTerm = m.gotTerm || r.Term

@@ -16,7 +16,7 @@ type Signal struct {
 	Forwarded bool
 }
 
-// terms remembers who has had a SIGTERM from dlm or its watchdog.
+// terms remembers which processes and groups have received SIGTERM from dlm or its watchdog.
 type terms struct {
 	processes map[ID]bool
 	groups    map[int]bool
@@ -31,7 +31,8 @@ type terms struct {
 // Termed reports that the other Machine has sent SIGTERM to a process, as a member of a group.
 func (m *Machine) Termed(group int, id ID) { m.terms.groups[group], m.terms.processes[id] = true, true }
 
-// term returns the signals for the job's processes in a group, unless one of them has had one.
+// term returns the SIGTERMs for the job's processes in a group, unless a member of the group has already
+// received one.
 func (m *Machine) term(t table, group int) []Signal {
 	members := t.group(group)
 	if m.phase == lost && m.terms.forwarded[group] { // it may have lived on for long, and started others
@@ -109,8 +110,9 @@ func (m *Machine) dueTerms(now time.Duration, t table, job []Process) (signals [
 	return signals
 }
 
-// leaveToNestedDLMs counts the jobs of nested `dlm lock`s of other locks as terminated. Each such dlm
-// gets SIGTERM, and then cancels its job. That spares daemons, so those are still to be terminated.
+// leaveToNestedDLMs sends no SIGTERM to the jobs of nested `dlm lock`s of other locks, by recording that
+// they have had one. Each such dlm gets SIGTERM, and then cancels its own job. A cancellation spares
+// daemons, so this machine still terminates those.
 func (m *Machine) leaveToNestedDLMs(t table) {
 	for _, watchdog := range t.filter(func(p Process) bool { return p.Watchdog }) {
 		isItsDLM := func(p Process) bool { return p.PID == watchdog.Parent }
@@ -166,7 +168,9 @@ func (m *Machine) ownTermDue(members []Process) time.Duration {
 	return min(m.began+noticeTime, m.halfway())
 }
 
-// halfway is when parents have had their time. It is early if a killed dlm leaves a long lease.
+// halfway is the end of the time in which parents may stop their children: half the time until SIGKILL. It
+// is capped, because after dlm is killed, SIGKILL is due only near the end of the lease, which may be
+// long.
 func (m *Machine) halfway() time.Duration {
 	return m.began + min(m.killAt-m.began, max(m.cfg.KillAfter, DefaultKillAfter))/2
 }
@@ -177,8 +181,8 @@ func (m *Machine) Killing(now time.Duration) bool { return now >= m.killAt }
 // Kill returns the signals for a process while Killing. The caller may use it as soon as it finds a
 // process, because one that forks and exits can be faster than a whole table is read.
 //
-// No process can fork its way out of a signal to its group. The command's group is the exception,
-// because the watchdog is in it.
+// Kill also signals the process's whole group, which no process can escape by forking. It cannot do so for
+// the command's group, because the watchdog is in it.
 func (m *Machine) Kill(p Process) []Signal {
 	if !m.inScope(p) {
 		return nil

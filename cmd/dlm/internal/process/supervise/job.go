@@ -188,8 +188,8 @@ const (
 	slowestLook    = 5 * time.Second
 )
 
-// look reads the processes of a job that is still at work if that is due, and returns when it is due next. No event
-// tells dlm of the sessions and groups that wrappers make.
+// look reads the processes of a running job if a read is due, and returns when the next one is due. dlm
+// has to poll, because no event reports the sessions and process groups that wrappers create.
 func (j *job) look() (next time.Duration) {
 	began := steady.Now()
 	if j.machine.Cancelled() || j.lost != nil {
@@ -216,7 +216,8 @@ func (j *job) look() (next time.Duration) {
 	return j.nextLook
 }
 
-// cpuTime is what dlm has used. Unlike elapsed time, it does not make looks rare on a busy machine.
+// cpuTime returns the CPU time that dlm has used. It measures the cost of a look, because elapsed time
+// would make looks rare on a busy machine.
 func cpuTime() time.Duration {
 	var usage unix.Rusage
 	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage)
@@ -290,7 +291,7 @@ func (j *job) lose(why error, cause jobend.Cause) (left time.Duration) {
 	return max(killAt-now, 0)
 }
 
-// checkLocks stands in for wait during a read.
+// checkLocks handles losses and renewals while a read of the processes blocks the loop in wait.
 func (j *job) checkLocks() {
 	select {
 	case j.l = <-j.losses:

@@ -48,7 +48,8 @@ type stops struct {
 }
 
 // awaitKey reports whether a stop in a job that has the terminal may still turn out to be Ctrl-Z. The
-// report of an access can come after dlm has granted it, and resuming the job would cancel the key.
+// watchdog may report SIGTTIN or SIGTTOU after dlm has already given the job the terminal. To resume the
+// job on such a late report would undo a Ctrl-Z.
 func (s *stops) awaitKey(now time.Duration) bool {
 	if s.keyDue == 0 {
 		s.keyDue = now + 2*broadcastTime
@@ -70,7 +71,8 @@ func (j *job) onStopReport(sig syscall.Signal) {
 	j.nextLook = now
 }
 
-// relayKey passes a key's signal on to a command that has left the foreground group.
+// relayKey passes the signal of Ctrl-C, Ctrl-\ or Ctrl-Z on to a command that has left the foreground
+// group.
 func (j *job) relayKey(sig syscall.Signal) {
 	if j.child != 0 && j.tty.isWith(j.group) {
 		_ = unix.Kill(-j.child, sig) // fails unless it leads a group
@@ -156,7 +158,8 @@ func (j *job) stopGroup(processes []jobend.Process) {
 	}
 }
 
-// resumeLateSu resumes each su that has imitated its child's stop only after both were resumed.
+// resumeLateSu resumes each su that is stopped although its child runs. su stops itself when its child
+// stops, and may do so only after dlm has resumed both.
 func (j *job) resumeLateSu(processes []jobend.Process) {
 	for _, su := range processes {
 		isStoppedChild := func(p jobend.Process) bool { return p.Parent == su.PID && p.Stopped }

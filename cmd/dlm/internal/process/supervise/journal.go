@@ -13,8 +13,9 @@ import (
 	"dlm/cmd/dlm/internal/process/jobend"
 )
 
-// journal is a nameless file that dlm and the watchdog both append to and read. Either may be suspended
-// or killed at any moment, so neither could ask the other whether a process has had its SIGTERM.
+// journal is a nameless file that dlm and the watchdog both append to and read. It tells each of them
+// which processes the other has sent SIGTERM. They cannot ask each other, because either may be suspended
+// or killed at any moment.
 //
 // If the file cannot be written, a process may get a SIGTERM from each.
 type journal struct {

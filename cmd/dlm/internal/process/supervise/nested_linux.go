@@ -51,7 +51,8 @@ func (l *leftovers) lastRemains() bool {
 	return target == l.socket || l.mayHaveSocket(l.pid)
 }
 
-// search repeats among new processes, because one may fork and exit meanwhile.
+// search looks in the given sessions for a process that has the socket. It repeats the scan among new
+// processes, because a process may fork and exit during a scan.
 func (l *leftovers) search(sessions []int) bool {
 	seen := map[int]bool{}
 	for range maxPasses {

@@ -34,7 +34,8 @@ func (t *tree) reap(ours []int) {
 	}
 }
 
-// reapZombie records a session leader first, so that adoptedLeaders knows of it if a list does not.
+// reapZombie reaps an adopted process. It first records a session leader for adoptedLeaders, because the
+// next list of processes will not show it.
 func (t *tree) reapZombie(pid int) {
 	if session, _ := unix.Getsid(pid); session == pid {
 		select {
@@ -45,8 +46,8 @@ func (t *tree) reapZombie(pid int) {
 	_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil)
 }
 
-// adoptedLeaders returns the session leaders, dead or alive, that have become dlm's children. It
-// follows a list.
+// adoptedLeaders returns the session leaders, dead or alive, that have become dlm's children. Call it
+// after listing the processes.
 func (t *tree) adoptedLeaders() (pids []int) {
 	for range len(t.reapedLeaders) {
 		pids = append(pids, <-t.reapedLeaders)

@@ -14,8 +14,8 @@ import (
 )
 
 // A read of /proc can block for ever: it may need a kernel lock, which the process holds while it waits
-// for a stalled file system. So whoever has a stopper reads only through await. Nothing in this file
-// reads /proc or waits for output.
+// for a stalled file system. So all code with a stopper must read /proc through await. Nothing in this
+// file reads /proc or waits for output.
 
 // The bounds of the pause between two checks of the lease during a read.
 const (
@@ -59,8 +59,8 @@ func (s *stopper) enforceLease() time.Duration {
 	return min(max(slew.Nap(d.Wake-steady.Now()), shortestCheck), longestCheck)
 }
 
-// pidTrust is how long a process ID is taken for the same process without a check. More time passes only
-// if this process is suspended.
+// pidTrust is how long dlm assumes, without a check, that a process ID still names the same process.
+// Checks are further apart only if this process was suspended.
 const pidTrust = 2 * slowestLook
 
 // remember keeps a list for stillKnown.
@@ -71,8 +71,8 @@ func (s *stopper) remember(processes []jobend.Process) {
 	}
 }
 
-// stillKnown returns what remains of the last list. It is called throughout a stall, so it drops an ID
-// before the kernel reuses it.
+// stillKnown returns the processes of the last list that have not exited or moved. It is called repeatedly
+// during a stall, so it drops an ID before the kernel reuses it.
 func (s *stopper) stillKnown() []jobend.Process {
 	now := steady.Now()
 	if s.seenAt != 0 && now > s.seenAt+pidTrust {

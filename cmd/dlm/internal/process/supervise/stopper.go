@@ -41,7 +41,7 @@ func newStopper(cfg jobend.Config, leaseEnd time.Duration, dlm, watchdog int, sh
 	}
 }
 
-// decision is the machine's, with what has come of it.
+// decision is the machine's Decision, with the results of carrying it out.
 type decision struct {
 	jobend.Decision
 	termedGroup bool   // the command's group has been sent SIGTERM

@@ -65,7 +65,7 @@ type Result struct {
 	Outlived string
 }
 
-// Interrupt says who has yet to learn of a Ctrl-C that has ended the command.
+// Interrupt says which processes still need the SIGINT of a Ctrl-C that has ended the command.
 type Interrupt int
 
 // The kinds of Interrupt.

@@ -29,8 +29,9 @@ func (t *tree) reapOrphans(...int) {}
 
 func (t *tree) adoptedLeaders() []int { return nil }
 
-// killGroup does nothing before the first list, which recognizes nested commands by their parents. The
-// watchdog dies with the group, so it leaves this to the end.
+// killGroup sends SIGKILL to the command's group. It does nothing before the processes were first listed,
+// because that list recognizes nested commands by their parents. It also does nothing in the watchdog,
+// which would die with the group, and so kills it last.
 func (t *tree) killGroup() {
 	if t.listed.Load() && t.group != os.Getpid() {
 		_ = unix.Kill(-t.group, unix.SIGKILL)

@@ -182,9 +182,9 @@ func isReplaced(p process) bool {
 	return ok && now.started != p.started
 }
 
-// listRelated returns the live members that descend from dlm or from a known member. Signals are due
-// while it runs, so its time does not grow with the machine's other processes. complete is true if
-// there are certainly no other members.
+// listRelated returns the live members that descend from dlm or from a known member. Signals may become
+// due while it runs, so it avoids reading the machine's other processes. complete is true if there are
+// certainly no other members.
 func (t *tree) listRelated() (members []jobend.Process, complete bool) {
 	kernelListsNoChildren := !t.dlmExited && !slices.Contains(children(t.dlm), t.watchdog.pid)
 	if kernelListsNoChildren || t.orphansUnknown {

@@ -382,8 +382,8 @@ func (w *watchdogState) act(now time.Duration) (over bool) {
 	return true
 }
 
-// killTree repeats SIGKILL, because the processes may fork meanwhile. It gives up after about a second,
-// but not while it has had only a few tries.
+// killTree repeats SIGKILL, because the processes may fork meanwhile. It gives up after a second or 20
+// tries, whichever comes later.
 func (w *watchdogState) killTree() (none bool) {
 	end := steady.Now() + time.Second
 	for tries := 0; tries < 20 || steady.Now() < end; tries++ {

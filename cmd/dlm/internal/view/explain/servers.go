@@ -32,7 +32,7 @@ func (s serverErrors) with(causes ...client.Cause) serverErrors {
 
 func (s serverErrors) has(causes ...client.Cause) bool { return len(s.with(causes...)) > 0 }
 
-// lines describes each error, and puts between in between.
+// lines describes each error, and joins the descriptions with between.
 func (s serverErrors) lines(between string) string {
 	lines := make([]string, len(s))
 	for i, e := range s {

@@ -73,7 +73,8 @@ func viewObstacle(o *dlmv1.Obstacle, stamp uint64) obstacle {
 	return v
 }
 
-// Causes completes "blocked by" once for each cause, for a waiter of the given lock.
+// Causes returns one text for each cause, to follow "blocked by". lock is the lock whose waiter is
+// explained.
 func (e *Explanation) Causes(lock string) (causes []string) {
 	if e == nil {
 		return []string{"(further back than the server explains)"}

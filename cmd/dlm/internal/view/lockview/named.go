@@ -36,7 +36,7 @@ func DescribeAttributes(attributes map[string]string) string {
 	return human.Printable(cmp.Or(strings.Join(pairs, ","), "-"))
 }
 
-// Selected is Matching as a list.
+// Selected returns the slots that a selector matches, in their order.
 func Selected(slots []client.Slot, selector string) []client.Slot {
 	matches := Matching(slots, selector)
 	return slices.DeleteFunc(slices.Clone(slots), func(slot client.Slot) bool { return !matches.Has(slot.Number) })

@@ -89,7 +89,7 @@ func (b block) facts(items ...string) {
 	fmt.Fprintln(b.to, wrap.List(strings.Repeat(" ", blockIndent), blockIndent, b.width, items))
 }
 
-// writeBlocks has all that Lines and CausesTable say about a lock.
+// writeBlocks writes a lock as blocks, with the same information as Lines and CausesTable.
 func writeBlocks(w io.Writer, l Lock, width int) {
 	b := block{w, width}
 	fmt.Fprintln(w, human.Printable(l.Lock))

@@ -17,8 +17,8 @@ func Stall(all []Member) string {
 	return human.Inert(stalltext.Explain(infos))
 }
 
-// Outage says why a cluster that answers reads completes no request, or returns "". Unlike Stall, it
-// also has an answer while the leader reports nothing: it is older, or has not waited for long yet.
+// Outage says why a cluster that answers reads completes no request, or returns "". Unlike Stall, it also
+// has an answer before the leader has waited long enough to report a stall.
 func Outage(all []Member) string {
 	if text := Stall(all); text != "" {
 		return text
