@@ -52,16 +52,8 @@ Exits with 2 for a bad file, and with 71 if a held slot would be changed or remo
 slot becomes dirty. Waiters that too few slots match afterwards are rejected.`,
 		Example: `  echo '{pool: rigs, slots: [{name: a}, {name: b}]}' >rigs.yaml &&
     dlm pools apply rigs.yaml`,
-		Args: cmdline.Arguments(0, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 {
-				return f.run(g, args[0])
-			}
-			if show(g, f.out, cmd.Name(), "") == nil { // released scripts may read a pool that is named "apply"
-				return nil
-			}
-			return exit.Usagef("%w", cmdline.Arguments(1, 1)(cmd, args))
-		},
+		Args: cmdline.Arguments(1, 1),
+		RunE: func(_ *cobra.Command, args []string) error { return f.run(g, args[0]) },
 	}
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the changes or the refusal, but change nothing")
 	cmd.Flags().BoolVar(&f.prune, "prune", false, "remove the slots that the file lacks")
