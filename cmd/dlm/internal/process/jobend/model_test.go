@@ -64,8 +64,9 @@ type world struct {
 	released         bool
 	orphaned         bool // dlm was killed
 
-	received   SignalSet // by dlm or by the command's group
-	dlmGotTerm bool
+	received    SignalSet // by dlm or by the command's group
+	dlmGotTerm  bool
+	forwardedTo []int // the groups to which dlm has passed that SIGTERM on
 
 	// After a normal exit:
 	signaled  bool
@@ -343,6 +344,9 @@ func (w *world) step() {
 		if s.PID == 0 && (s.Group == callerPID || s.Kill && s.Group == watchdogPID) {
 			w.fatalf("%+v reaches dlm or the watchdog", s)
 		}
+		if s.Forwarded {
+			w.forwardedTo = append(w.forwardedTo, s.Group)
+		}
 		for _, id := range append(s.Termed, ID{}) {
 			if !s.Kill {
 				w.record(func(m *Machine) { m.Termed(s.Group, id) })
@@ -379,12 +383,13 @@ func (w *world) deliver(s Signal, p *proc) {
 		w.fatalf("%+v gets a second SIGTERM", *p)
 	}
 	w.beginToStop(p)
-	if !s.Forwarded {
+	if !slices.Contains(w.forwardedTo, p.Group) {
 		w.checkTimeBeforeTerm(p)
 	}
 }
 
-// checkTimeBeforeTerm is the time for parents.
+// checkTimeBeforeTerm is the time for parents. It does not apply to the command's groups, which include
+// one that dlm has forwarded a SIGTERM to, even if the command has left it since.
 func (w *world) checkTimeBeforeTerm(p *proc) {
 	waited := w.now - w.endingAt
 	parent := w.find(p.Parent)
