@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -37,6 +38,37 @@ func TestLongestListsAreAccepted(t *testing.T) {
 			if _, err := measureLists(b); (err == nil) != (n == most) {
 				t.Errorf("%s with %d elements: %v", field, n, err)
 			}
+		}
+	}
+}
+
+// The count stops at a syntax error, so nothing that decode accepts may be one.
+func TestWhateverIsDecodedIsMeasured(t *testing.T) {
+	list := `"requests":[` + strings.Repeat("{},", maxBatch) + "{}]}"
+	for _, before := range []string{"{", "\xef\xbb\xbf{", `{"client":"a","client":"b",`, `{"client":"\ud800",`} {
+		body := []byte(before + list)
+		if err := decode(body, new(batchIn)); err != nil {
+			t.Errorf("after %q: %v", before, err)
+		}
+		if _, err := measureLists(body); err == nil {
+			t.Errorf("after %q, a list that is too long passes", before)
+		}
+	}
+}
+
+func TestMeasuringCopiesNothing(t *testing.T) {
+	long := strings.Repeat("a", 1<<20)
+	for _, text := range []string{
+		`{"data":"` + long + `"}`, `{"data":"` + long, `{"` + long + `":0}`, `{"` + long, `{{"` + long + `":}}`,
+		strings.Repeat("[", 1<<20), `{"a":` + strings.Repeat("1", 1<<20) + "}",
+	} {
+		body := []byte(text)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, _ = measureLists(body)
+		runtime.ReadMemStats(&after)
+		if n := after.TotalAlloc - before.TotalAlloc; n > uint64(len(body)/2) {
+			t.Errorf("%.20q takes %d bytes", text, n)
 		}
 	}
 }

@@ -2,6 +2,8 @@ package web
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
+	"errors"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
@@ -46,76 +48,83 @@ const (
 	maxFieldName = 8 << 10
 )
 
-// openList is an array or an object whose end has not been reached.
-type openList struct {
-	*listLimit
-	elements int
-}
-
 // measureLists returns the memory that the arrays in a JSON text will take, or an error if an array
-// or a field's name is too long. It does not validate the text.
+// or a field's name is too long. It stops at a syntax error, at which decode stops too.
 func measureLists(b []byte) (memory int, err error) {
-	open := make([]openList, 0, maxDepth)
-	var name []byte // the latest string
-	total := 0
-	for i := 0; i < len(b); i++ {
-		switch b[i] {
-		case '"':
-			name = stringAt(b[i+1:])
-			i += len(name) + 1
-			continue
-		case ':':
-			if len(name) > maxFieldName {
-				return 0, invalid("a field's name has more than %d bytes", maxFieldName)
-			}
-			continue
-		case ']', '}':
-			open = open[:max(len(open)-1, 0)]
-			continue
-		case '[':
-			open = append(open, openList{listLimit: listLimitOf(name)})
-		case '{':
-			open = append(open, openList{listLimit: &anObject})
-		case ',':
-		default:
-			continue
-		}
-		if len(open) == 0 {
-			continue
-		}
-		if len(open) >= maxDepth {
-			return 0, invalid("the body is nested %d levels deep", maxDepth)
-		}
-		list := &open[len(open)-1]
-		list.elements++
-		if list.elements > list.most {
-			return 0, invalid("%s has more than %d elements; the limit is %[2]d", list.field, list.most)
-		}
-		if list.listLimit == &anObject {
-			continue
-		}
-		memory += copies * list.bytes
-		total++
-		if total > maxElements {
-			return 0, invalid("the arrays have more than %d elements together", maxElements)
-		}
+	source := bytes.NewBuffer(withoutBOM(b)) // a Decoder reads a Buffer without copying it
+	m := measurer{Decoder: jsontext.NewDecoder(source, decoding)}
+	if exceeded, ok := errors.AsType[*failure](m.value(&otherList)); ok {
+		return 0, exceeded
 	}
-	return memory, nil
+	return m.memory, nil
 }
 
-// stringAt returns b up to the quote that ends a string.
-func stringAt(b []byte) []byte {
-	for from := 0; ; {
-		n := bytes.IndexByte(b[from:], '"')
-		if n < 0 {
-			return b
-		}
-		text := b[from : from+n]
-		if backslashes := n - len(bytes.TrimRight(text, `\`)); backslashes%2 == 0 {
-			return b[:from+n]
-		}
-		from += n + 1
+// measurer has the totals of the arrays that it has read.
+type measurer struct {
+	*jsontext.Decoder
+	memory, elements int
+}
+
+// value reads the next value. The limit applies if that is an array.
+func (m *measurer) value(limit *listLimit) error {
+	token, err := m.ReadToken()
+	switch {
+	case err != nil:
+		return err
+	case m.StackDepth() >= maxDepth:
+		return invalid("the body is nested %d levels deep", maxDepth)
+	case token.Kind() == jsontext.KindBeginArray:
+		err = m.arrayElements(limit)
+	case token.Kind() == jsontext.KindBeginObject:
+		err = m.objectFields()
+	default:
+		return nil
 	}
+	if err == nil {
+		_, err = m.ReadToken() // the closing bracket
+	}
+	return err
+}
+
+func (m *measurer) arrayElements(limit *listLimit) error {
+	for n := 1; m.PeekKind() != jsontext.KindEndArray; n++ {
+		if n > limit.most {
+			return limit.exceeded()
+		}
+		m.memory += copies * limit.bytes
+		m.elements++
+		if m.elements > maxElements {
+			return invalid("the arrays have more than %d elements together", maxElements)
+		}
+		if err := m.value(limit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *measurer) objectFields() error {
+	for n := 1; m.PeekKind() == jsontext.KindString; n++ {
+		if n > anObject.most {
+			return anObject.exceeded()
+		}
+		quoted, err := m.ReadValue()
+		if err != nil {
+			return err
+		}
+		name := quoted[1 : len(quoted)-1]
+		if len(name) > maxFieldName {
+			return invalid("a field's name has more than %d bytes", maxFieldName)
+		}
+		if err := m.value(listLimitOf(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *listLimit) exceeded() error {
+	return invalid("%s has more than %d elements; the limit is %[2]d", l.field, l.most)
 }
 
 func listLimitOf(field []byte) *listLimit {
