@@ -24,12 +24,16 @@ type fleetWorker struct {
 }
 
 func joinFleet(t *testing.T, c *client.Client, n int) *fleetWorker {
+	return joinFleetNamed(t, c, "orders", n)
+}
+
+func joinFleetNamed(t *testing.T, c *client.Client, name string, n int) *fleetWorker {
 	ctx, leave := context.WithCancel(t.Context())
 	w := &fleetWorker{leave: leave, ended: make(chan error, 1)}
 	var call sync.WaitGroup
 	t.Cleanup(call.Wait)
 	call.Go(func() {
-		w.ended <- c.Divide(ctx, "orders", n, func(ctx context.Context, _ int, _ *client.Lock) error {
+		w.ended <- c.Divide(ctx, name, n, func(ctx context.Context, _ int, _ *client.Lock) error {
 			w.running.Add(1)
 			defer w.running.Add(-1)
 			<-ctx.Done()
@@ -92,6 +96,30 @@ func TestFleetFollowsJoinsLeavesAndLosses(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			wantCounts(t, workers, 4, 0, 4)
 		}
+	})
+}
+
+// The fleets share a session and partition numbers. No event in one may reach the other.
+func TestFleetsOfOneClientAreIndependent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := dlmtest.Start(t)
+		c := server.Client(quiet())
+		workers := []*fleetWorker{joinFleetNamed(t, c, "orders", 4), joinFleetNamed(t, c, "mail", 3)}
+		wantCounts(t, workers, 4, 3)
+
+		workers = append(workers, joinFleetNamed(t, server.Client(quiet()), "orders", 4))
+		wantCounts(t, workers, 2, 3, 2)
+
+		server.Revoke("mail/partitions", "a test")
+		synctest.Wait()
+		wantCounts(t, workers, 2, 0, 2)
+		time.Sleep(3 * time.Second)
+		wantCounts(t, workers, 2, 3, 2)
+
+		workers[0].leave()
+		workers[0].wantEnd(t, context.Canceled)
+		time.Sleep(time.Second)
+		wantCounts(t, workers, 0, 3, 4)
 	})
 }
 

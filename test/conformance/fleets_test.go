@@ -29,6 +29,7 @@ type worker struct {
 	*actor
 	text string
 	hold int
+	ttl  time.Duration
 }
 
 func (r *run) fleet(name string, n int) *fleet {
@@ -41,7 +42,7 @@ func (r *run) fleet(name string, n int) *fleet {
 func (f *fleet) start(p *process, n int, ttl, stopping time.Duration) *worker {
 	f.joined++
 	text := fmt.Sprintf("%s-%s-%d", f.name, p.library.name, f.joined)
-	w := &worker{actor: p.actor(text, ttl), text: text}
+	w := &worker{actor: p.actor(text, ttl), text: text, ttl: ttl}
 	command := protocol.Command{Op: "divide", Client: w.id, File: f.file, Text: text}
 	command.Request = request{Lock: f.run.prefix + f.name, Permits: uint64(n), TTL: ttl.Seconds()}
 	if stopping > 0 {
@@ -60,7 +61,38 @@ func (f *fleet) join(p *process, ttl, stopping time.Duration) *worker {
 	})
 	f.workers = append(f.workers, w)
 	f.untilBalanced(f.shares()[w.text])
+	if !f.run.inFake() {
+		f.requireTTL(w)
+	}
 	return w
+}
+
+// requireTTL checks each session of a worker. Its TTL decides how soon the others take over after a crash.
+func (f *fleet) requireTTL(w *worker) {
+	r := f.run
+	ctx, cancel := r.bounded(harness)
+	defer cancel()
+	own := map[uint64]bool{}
+	for _, lock := range []string{"/members", "/partitions"} {
+		info, err := r.cluster.admin.GetLock(ctx, r.prefix+f.name+lock)
+		r.must(harness, err)
+		for _, h := range info.GetHolders() {
+			own[h.GetSession()] = h.GetLabel() == w.name
+		}
+		for _, waiter := range info.GetWaiters() {
+			own[waiter.GetSession()] = waiter.GetLabel() == w.name
+		}
+	}
+	checked := 0
+	for s, err := range r.cluster.admin.Sessions(ctx) {
+		r.must(harness, err)
+		if own[s.GetSession()] {
+			ttl := time.Duration(s.GetTtlNanos())
+			r.require(ttl == w.ttl, result, "%s has a session with a TTL of %v, want %v", w.text, ttl, w.ttl)
+			checked++
+		}
+	}
+	r.require(checked > 0, noLoss, "%s has no session", w.text)
 }
 
 func (w *worker) beginLeave() *call {

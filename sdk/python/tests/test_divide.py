@@ -315,6 +315,64 @@ def own_clock() -> Iterator[mock.Mock]:
         yield own
 
 
+class TwoFleets(unittest.TestCase):
+    """One client serves both, so they share a session and partition numbers."""
+
+    def setUp(self) -> None:
+        self.fake = dlm.testing.Fake()
+        self.ledgers = {"orders": Ledger(), "mail": Ledger()}
+
+    def has_started(self, **starts: int) -> bool:
+        """Returns whether the fleets have started so many works, and none has ended."""
+        return all(
+            len(self.ledgers[name].running) == len(self.ledgers[name].starts) == n
+            for name, n in starts.items()
+        )
+
+    def test_threads(self) -> None:
+        def join(name: str, partitions: int) -> Callable[[], None]:
+            def work(partition: int, hold: dlm.Hold) -> None:
+                with self.ledgers[name].work("a", partition, hold):
+                    hold.lost.wait()
+
+            def leave() -> None:
+                stop.set()
+                call.result(60)
+
+            stop = threading.Event()
+            call = in_thread(lambda: client.divide(name, partitions, work, stop=stop))
+            self.addCleanup(leave)
+            return leave
+
+        client = self.fake.client("a")
+        leave_orders = join("orders", 4)
+        join("mail", 3)
+        eventually(lambda: self.has_started(orders=4, mail=3))
+        leave_orders()
+        self.assertTrue(self.has_started(mail=3))
+
+    def test_tasks(self) -> None:
+        async def divide(client: dlm.aio.Client, name: str, partitions: int) -> None:
+            async def work(partition: int, hold: dlm.aio.Hold) -> None:
+                with self.ledgers[name].work("a", partition, hold):
+                    await asyncio.Event().wait()
+
+            await client.divide(name, partitions, work)
+
+        async def main() -> None:
+            client = self.fake.aio_client("a")
+            orders = asyncio.create_task(divide(client, "orders", 4))
+            mail = asyncio.create_task(divide(client, "mail", 3))
+            await asyncio.to_thread(eventually, lambda: self.has_started(orders=4, mail=3))
+            orders.cancel()
+            await asyncio.wait([orders])
+            self.assertTrue(self.has_started(mail=3))
+            mail.cancel()
+            await asyncio.wait([mail])
+
+        asyncio.run(main())
+
+
 class Holds(unittest.TestCase):
     def test_work_cannot_release(self) -> None:
         with one_partition(dlm.testing.Fake().client(), "kept") as holds:

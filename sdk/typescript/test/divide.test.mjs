@@ -101,6 +101,28 @@ for (const [where, world] of Object.entries({ "the fake": new Fake(), "a server"
   });
 }
 
+test("the fleets of one client are independent", async (t) => {
+  const client = new Fake().client("a");
+  const world = { client: () => client };
+  const [orders, mail] = [new Fleet(t, world, "orders", 4), new Fleet(t, world, "mail", 3)];
+  const a = orders.join("a");
+  await orders.expect(4, { a: 4 });
+  mail.join("a");
+  await mail.expect(3, { a: 3 });
+  await orders.expect(0, { a: 4 });
+  await a.leave();
+  await mail.expect(0, { a: 3 });
+});
+
+test("the membership and the partitions have the requested TTL", async (t) => {
+  const fleet = new Fleet(t, real, "ttl", 2);
+  fleet.join("with-ttl", { ttlMs: 600_000 });
+  await fleet.expect(2, { "with-ttl": 2 });
+  const { sessions } = await (await fetch(`http://${server.address}/v1/sessions`)).json();
+  const ttls = sessions.filter(({ label }) => label === "with-ttl").map((session) => session.ttl_seconds);
+  assert.deepEqual(new Set(ttls), new Set([600]));
+});
+
 test("a leave ends the membership first, and waits for the work", async (t) => {
   const [fleet, fake] = onFake(t, 3);
   const a = fleet.join("a");

@@ -47,21 +47,25 @@ public abstract class FleetRules {
 
   protected abstract void revoke(String lock) throws Exception;
 
-  /** A call of divide in its own thread, with its own client. */
+  /** A call of divide in its own thread. */
   protected final class Worker {
     public final Dlm client;
     public final CompletableFuture<Exception> ended = new CompletableFuture<>();
     private final Thread thread;
 
     public Worker(String label, int n, Partition.Work work) {
-      client = client(label);
-      thread = new Thread(() -> ended.complete(divide(n, work)));
+      this(client(label), name, n, work);
+    }
+
+    private Worker(Dlm client, String fleet, int n, Partition.Work work) {
+      this.client = client;
+      thread = new Thread(() -> ended.complete(divide(fleet, n, work)));
       workers.add(this);
       thread.start();
     }
 
-    private Exception divide(int n, Partition.Work work) {
-      return assertThrows(Exception.class, () -> client.divide(name, n, TTL, work));
+    private Exception divide(String fleet, int n, Partition.Work work) {
+      return assertThrows(Exception.class, () -> client.divide(fleet, n, TTL, work));
     }
 
     public void leave() {
@@ -160,6 +164,22 @@ public abstract class FleetRules {
     awaitBalance(Map.of("a", 500, "b", 500), 1500);
     a.leave();
     awaitBalance(Map.of("b", 1000), 2000);
+  }
+
+  @Test
+  void theFleetsOfOneClientAreIndependent() throws Exception {
+    Worker a = join("a", 4);
+    awaitBalance(Map.of("a", 4), 4);
+    CountDownLatch started = new CountDownLatch(3);
+    Partition.Work work =
+        _ -> {
+          started.countDown();
+          sleepUntilStopped();
+        };
+    Worker inOtherFleet = new Worker(a.client, name + "-mail", 3, work);
+    started.await();
+    inOtherFleet.leave();
+    awaitBalance(Map.of("a", 4), 4);
   }
 
   @Test
