@@ -93,21 +93,11 @@ public interface Dlm extends AutoCloseable {
    * @throws DlmException after another error that repeating cannot cure: an {@link
    *     AccessDeniedException}, {@link TlsException}, {@link ClusterMismatchException} or {@link
    *     ServerTooOldException}
-   * @throws UnsupportedOperationException in another implementation that does not override it
    */
-  default void divide(String name, int n, Partition.Work work) throws InterruptedException {
-    throw fleetsUnsupported();
-  }
+  void divide(String name, int n, Partition.Work work) throws InterruptedException;
 
   /** Like {@link #divide(String, int, Partition.Work)}, with a {@link LockRequest#ttl}. */
-  default void divide(String name, int n, Duration ttl, Partition.Work work)
-      throws InterruptedException {
-    throw fleetsUnsupported();
-  }
-
-  private UnsupportedOperationException fleetsUnsupported() {
-    return new UnsupportedOperationException(getClass().getName() + " does not support divide");
-  }
+  void divide(String name, int n, Duration ttl, Partition.Work work) throws InterruptedException;
 
   /** Asks the cluster who holds and awaits a lock. */
   LockState lookup(String name) throws InterruptedException;

@@ -27,14 +27,8 @@ public interface Hold extends AutoCloseable {
   /** Returns the slots of a semaphore or pool, in ascending order. Other holds have none. */
   List<Integer> slots();
 
-  /**
-   * Describes the {@link #slots} as of the grant. The list is empty if they have no names.
-   *
-   * @throws UnsupportedOperationException in another implementation that does not override it
-   */
-  default List<NamedSlot> namedSlots() {
-    throw namesUnsupported();
-  }
+  /** Describes the {@link #slots} as of the grant. The list is empty if they have no names. */
+  List<NamedSlot> namedSlots();
 
   /**
    * Makes the following release tell the next holder that the named slots need no cleanup. Call it
@@ -44,11 +38,8 @@ public interface Hold extends AutoCloseable {
    * @throws InvalidArgumentException if the hold has no named slots
    * @throws LockLostException if it was lost
    * @throws IllegalStateException if it was released
-   * @throws UnsupportedOperationException in another implementation that does not override it
    */
-  default void markClean() {
-    throw namesUnsupported();
-  }
+  void markClean();
 
   /**
    * Makes the following release disable the named slots, before any waiter gets them. It needs no
@@ -59,14 +50,7 @@ public interface Hold extends AutoCloseable {
    *
    * @param why an explanation for operators, which is cut to 256 bytes
    */
-  default void markDisabled(String why) {
-    throw namesUnsupported();
-  }
-
-  private UnsupportedOperationException namesUnsupported() {
-    return new UnsupportedOperationException(
-        getClass().getName() + " does not support named slots");
-  }
+  void markDisabled(String why);
 
   /** Returns whether the lock is certainly held now. It reads the clock, and sends nothing. */
   boolean isHeld();
@@ -136,35 +120,16 @@ public interface Hold extends AutoCloseable {
    *
    * @throws InvalidArgumentException if the lock is not among {@link #tokens}
    */
-  default long appendUnder(String lock, String file, byte[] data) throws InterruptedException {
-    requireFirst(lock);
-    return append(file, data);
-  }
+  long appendUnder(String lock, String file, byte[] data) throws InterruptedException;
 
   /** Like {@link #appendUnder}, without blocking. */
-  default CompletableFuture<Long> appendUnderAsync(String lock, String file, byte[] data) {
-    requireFirst(lock);
-    return appendAsync(file, data);
-  }
+  CompletableFuture<Long> appendUnderAsync(String lock, String file, byte[] data);
 
   /** Like {@link #delete}, for a file that the named lock guards: see {@link #appendUnder}. */
-  default void deleteUnder(String lock, String file) throws InterruptedException {
-    requireFirst(lock);
-    delete(file);
-  }
+  void deleteUnder(String lock, String file) throws InterruptedException;
 
   /** Like {@link #deleteUnder}, without blocking. */
-  default CompletableFuture<Void> deleteUnderAsync(String lock, String file) {
-    requireFirst(lock);
-    return deleteAsync(file);
-  }
-
-  private void requireFirst(String lock) {
-    if (!lock.equals(name())) {
-      throw new UnsupportedOperationException(
-          getClass().getName() + " writes only under its first lock, \"" + name() + "\"");
-    }
-  }
+  CompletableFuture<Void> deleteUnderAsync(String lock, String file);
 
   /**
    * Releases the lock. It waits up to 5 seconds for the cluster, also if the thread is interrupted,

@@ -24,12 +24,8 @@ public interface LockRequest {
   /**
    * Like {@link #ttl}, but raised to the cluster's {@code default-ttl} and lowered to its {@code
    * max-ttl}. Opening the session takes up to two more round trips.
-   *
-   * @throws UnsupportedOperationException in another implementation that does not override it
    */
-  default LockRequest preferTtl(Duration ttl) {
-    throw new UnsupportedOperationException(getClass().getName() + " takes only an exact TTL");
-  }
+  LockRequest preferTtl(Duration ttl);
 
   /**
    * Limits the time in the queue. Zero or less only tries, and more than 365 days means no limit,
@@ -56,11 +52,8 @@ public interface LockRequest {
    * cluster does not support these two operators.
    *
    * @throws InvalidArgumentException if the selector is empty or malformed, or this is no pool
-   * @throws UnsupportedOperationException in another implementation that does not override it
    */
-  default LockRequest select(String selector) {
-    throw new UnsupportedOperationException(getClass().getName() + " takes no selector");
-  }
+  LockRequest select(String selector);
 
   /**
    * Ends the hold this long after its grant, even if the process lives. It counts as lost after

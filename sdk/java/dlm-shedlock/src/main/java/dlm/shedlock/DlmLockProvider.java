@@ -28,9 +28,6 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * the lock then stays taken for the original time even if the job ends. Create a {@code
  * KeepAliveLockProvider} in your own bean, from the starter's client. Do not make its executor a
  * bean, because Spring might shut that down before the job ends.
- *
- * <p>A decorator of {@link LockRequest} must forward {@link LockRequest#preferTtl}, or the provider
- * cannot see a higher default TTL of the cluster.
  */
 public final class DlmLockProvider implements ExtensibleLockProvider {
   /** Chooses the TTL for a job with this hold limit, and tries its lock. */
@@ -41,29 +38,19 @@ public final class DlmLockProvider implements ExtensibleLockProvider {
   private final Dlm dlm;
   private final String namespace;
   private final Acquirer acquirer;
-  private final boolean retriesExtensions;
 
   /** By thread, so that a job that overruns never sees its successor's token. */
   @SuppressWarnings("ThreadLocalUsage") // providers may have jobs of the same name
   private final ThreadLocal<Map<String, Hold>> running =
       ThreadLocal.withInitial(ConcurrentHashMap::new);
 
-  /**
-   * Creates a provider whose locks have the cluster's default TTL, normally 30 seconds. Prefer
-   * {@link #create(Dlm, String)}, whose jobs survive longer outages.
-   */
-  public DlmLockProvider(Dlm dlm, String namespace) {
-    this(dlm, namespace, (request, limit) -> request.tryAcquire(), /* retriesExtensions= */ false);
-  }
-
-  private DlmLockProvider(Dlm dlm, String namespace, Acquirer acquirer, boolean retriesExtensions) {
+  private DlmLockProvider(Dlm dlm, String namespace, Acquirer acquirer) {
     if (namespace.isEmpty()) {
       throw new IllegalArgumentException("the namespace is empty");
     }
     this.dlm = requireNonNull(dlm);
     this.namespace = namespace;
     this.acquirer = acquirer;
-    this.retriesExtensions = retriesExtensions;
   }
 
   /**
@@ -75,7 +62,7 @@ public final class DlmLockProvider implements ExtensibleLockProvider {
    * max-ttl} covers only a shorter outage.
    */
   public static DlmLockProvider create(Dlm dlm, String namespace) {
-    return new DlmLockProvider(dlm, namespace, JobTtl::tryAcquire, /* retriesExtensions= */ true);
+    return new DlmLockProvider(dlm, namespace, JobTtl::tryAcquire);
   }
 
   /**
@@ -86,11 +73,7 @@ public final class DlmLockProvider implements ExtensibleLockProvider {
     if (ttl.isZero() || ttl.isNegative()) {
       throw new IllegalArgumentException("the TTL must be positive, got " + ttl);
     }
-    return new DlmLockProvider(
-        dlm,
-        namespace,
-        (request, limit) -> request.ttl(ttl).tryAcquire(),
-        /* retriesExtensions= */ true);
+    return new DlmLockProvider(dlm, namespace, (request, limit) -> request.ttl(ttl).tryAcquire());
   }
 
   /**
@@ -116,7 +99,7 @@ public final class DlmLockProvider implements ExtensibleLockProvider {
     Map<String, Hold> holds = running.get();
     holds.put(job.getName(), hold);
     Runnable onUnlock = () -> holds.remove(job.getName(), hold);
-    Extender extender = new Extender(hold, limit, retriesExtensions);
+    Extender extender = new Extender(hold, limit);
     return Optional.of(new JobLock(hold, extender, requestedAt, JobLock.minimum(job, 0), onUnlock));
   }
 

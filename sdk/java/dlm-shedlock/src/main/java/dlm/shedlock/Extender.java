@@ -18,16 +18,14 @@ final class Extender {
   private static final long PAUSE_MILLIS = 100;
 
   private final Hold hold;
-  private final boolean retries;
 
   // The hold limit in force. The hold cannot tell, because a closed client counts it as lost.
   private Duration limit;
   private long confirmedAt = System.nanoTime();
 
-  Extender(Hold hold, Duration limit, boolean retries) {
+  Extender(Hold hold, Duration limit) {
     this.hold = hold;
     this.limit = limit;
-    this.retries = retries;
   }
 
   /** Returns false if the hold is lost, or if no server has answered in time. */
@@ -43,7 +41,7 @@ final class Extender {
       } catch (UnavailableException e) {
         // The client has stopped sending this request, so only a new one can succeed.
       }
-    } while (retries && !limitHasPassed() && pause());
+    } while (!limitHasPassed() && pause());
     return false;
   }
 

@@ -1,7 +1,6 @@
 package dlm.shedlock;
 
 import dlm.client.Hold;
-import dlm.client.InvalidArgumentException;
 import dlm.client.LockRequest;
 import java.time.Duration;
 import java.util.List;
@@ -32,24 +31,6 @@ final class JobTtl {
 
   static Optional<Hold> tryAcquire(LockRequest request, Duration lockAtMostFor) {
     Duration ttl = Objects.requireNonNullElse(STEPS.ceiling(lockAtMostFor), STEPS.last());
-    LockRequest negotiated;
-    try {
-      negotiated = request.preferTtl(ttl);
-    } catch (UnsupportedOperationException e) {
-      return tryStepsUpTo(ttl, request);
-    }
-    return negotiated.tryAcquire();
-  }
-
-  /** Serves an application's own LockRequest, which shows the limits only by refusing a TTL. */
-  private static Optional<Hold> tryStepsUpTo(Duration ttl, LockRequest request) {
-    for (Duration step : STEPS.headSet(ttl, true).descendingSet()) {
-      try {
-        return request.ttl(step).tryAcquire();
-      } catch (InvalidArgumentException e) {
-        // If the TTL was not the reason, the last try reports the error.
-      }
-    }
-    return request.tryAcquire();
+    return request.preferTtl(ttl).tryAcquire();
   }
 }

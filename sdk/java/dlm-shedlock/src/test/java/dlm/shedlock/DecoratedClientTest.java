@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dlm.client.Dlm;
 import dlm.client.Hold;
-import dlm.client.InvalidArgumentException;
 import dlm.client.LockRequest;
 import dlm.client.Loss;
 import dlm.client.UnavailableException;
@@ -25,7 +24,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** The provider on a decorator that overrides no default method, and injects faults. */
+/** The provider on a decorator that records TTLs, and injects faults. */
 class DecoratedClientTest {
   static final Duration HOUR = Duration.ofHours(1);
   static final Duration NONE = Duration.ZERO;
@@ -33,7 +32,7 @@ class DecoratedClientTest {
   final FakeCluster fake = new FakeCluster();
   final Dlm dlm = decorate(Dlm.class, fake.client());
   final DlmLockProvider provider = DlmLockProvider.create(dlm, "app");
-  Duration maxTtl = Duration.ofDays(1);
+  Duration preferredTtl = NONE;
   Duration ttl = NONE;
   int timeouts;
 
@@ -47,18 +46,10 @@ class DecoratedClientTest {
   }
 
   @ParameterizedTest
-  @CsvSource({
-    "PT0S, P1D, PT30S",
-    "PT31S, P1D, PT2M",
-    "PT10M, P1D, PT10M",
-    "P365D, P1D, PT1H",
-    "PT1H, PT5M, PT2M",
-    "PT1H, PT20S, PT0S"
-  })
-  void choosesAStepThatIsAllowed(Duration atMost, Duration maximum, Duration expected) {
-    maxTtl = maximum;
+  @CsvSource({"PT0S, PT30S", "PT31S, PT2M", "PT10M, PT10M", "P365D, PT1H"})
+  void prefersTheNextStep(Duration atMost, Duration expected) {
     lock(provider, atMost).unlock();
-    assertEquals(expected, ttl);
+    assertEquals(expected, preferredTtl);
   }
 
   @Test
@@ -67,13 +58,6 @@ class DecoratedClientTest {
     lock(DlmLockProvider.create(dlm, "app", chosen), HOUR).unlock();
     assertEquals(chosen, ttl);
     assertThrows(IllegalArgumentException.class, () -> DlmLockProvider.create(dlm, "app", NONE));
-  }
-
-  @Test
-  void theConstructorSetsNoTtlAndDoesNotRetry() {
-    timeouts = 1;
-    assertEquals(Optional.empty(), lock(new DlmLockProvider(dlm, "app"), HOUR).extend(HOUR, NONE));
-    assertEquals(NONE, ttl);
   }
 
   @Test
@@ -116,17 +100,17 @@ class DecoratedClientTest {
   private <T> T decorate(Class<T> type, Object delegate) {
     InvocationHandler handler =
         (self, method, arguments) -> {
-          if (method.isDefault()) {
-            return InvocationHandler.invokeDefault(self, method, arguments);
-          }
           if (method.getName().equals("extendAsync") && timeouts-- > 0) {
             return CompletableFuture.failedFuture(new UnavailableException("no answer"));
           }
           if (method.getName().equals("ttl")) {
             ttl = (Duration) arguments[0];
           }
+          if (method.getName().equals("preferTtl")) {
+            preferredTtl = (Duration) arguments[0];
+          }
           if (method.getName().equals("tryAcquire")) {
-            return tryAcquire((LockRequest) delegate);
+            return ((LockRequest) delegate).tryAcquire().map(hold -> decorate(Hold.class, hold));
           }
           try {
             Object result = method.invoke(delegate, arguments);
@@ -136,13 +120,5 @@ class DecoratedClientTest {
           }
         };
     return type.cast(Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, handler));
-  }
-
-  private Optional<Hold> tryAcquire(LockRequest request) {
-    if (ttl.compareTo(maxTtl) > 0) {
-      ttl = NONE;
-      throw new InvalidArgumentException("the TTL is too long");
-    }
-    return request.tryAcquire().map(hold -> decorate(Hold.class, hold));
   }
 }

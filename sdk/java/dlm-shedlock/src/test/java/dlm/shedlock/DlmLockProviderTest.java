@@ -41,7 +41,7 @@ class DlmLockProviderTest {
   void start(@TempDir Path directory) throws Exception {
     server = new Server(directory, "");
     dlm = server.client().build();
-    provider = new DlmLockProvider(dlm, "app");
+    provider = DlmLockProvider.create(dlm, "app");
   }
 
   @AfterEach
@@ -169,9 +169,9 @@ class DlmLockProviderTest {
   @Test
   void aJobThatWasCutOffKeepsOthersOutAfterItsEnd(@TempDir Path directory) throws Exception {
     stop();
-    server = new Server(directory, "--lock-timeout 3s");
+    server = new Server(directory, "");
     dlm = server.client().build();
-    provider = new DlmLockProvider(dlm, "app");
+    provider = DlmLockProvider.create(dlm, "app", Duration.ofSeconds(3));
     SimpleLock lock = lock(HOUR, NONE);
     server.close();
     provider.hold("job").whenLost().get();
@@ -239,7 +239,7 @@ class DlmLockProviderTest {
     try (Dlm impatient = server.client().retryFor(Duration.ofMillis(100)).build()) {
       assertThrows(
           UnavailableException.class,
-          () -> new DlmLockProvider(impatient, "app").lock(job(HOUR, NONE)));
+          () -> DlmLockProvider.create(impatient, "app").lock(job(HOUR, NONE)));
     }
   }
 }

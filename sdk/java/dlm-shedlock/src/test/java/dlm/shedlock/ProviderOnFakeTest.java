@@ -21,7 +21,7 @@ class ProviderOnFakeTest {
 
   final FakeCluster fake = new FakeCluster();
   final Dlm rival = fake.client("rival");
-  final DlmLockProvider provider = new DlmLockProvider(fake.client(), "app");
+  final DlmLockProvider provider = DlmLockProvider.create(fake.client(), "app");
 
   @AfterEach
   void close() {

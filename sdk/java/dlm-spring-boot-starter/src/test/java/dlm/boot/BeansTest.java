@@ -38,7 +38,7 @@ class BeansTest {
           Dlm other = context.getBean(FakeCluster.class).client();
           assertThat(context.getBean(DlmLockProvider.class).lock(Contexts.job("a"))).isPresent();
           assertThat(context.getBean(DlmLockRegistry.class).obtain("a").tryLock()).isTrue();
-          assertThat(new DlmLockProvider(other, "shop/jobs").lock(Contexts.job("a"))).isEmpty();
+          assertThat(DlmLockProvider.create(other, "shop/jobs").lock(Contexts.job("a"))).isEmpty();
           assertThat(new DlmLockRegistry(other, "shop/locks").obtain("a").tryLock()).isFalse();
         });
   }
