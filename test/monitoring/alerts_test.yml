@@ -138,21 +138,8 @@ tests:
       - {series: 'dlm_answers_total{job="dlm", namespace="b", instance="1", reason="overloaded"}', values: 0+6600x30}
       - {series: 'dlm_quota_refusals_total{job="dlm", namespace="a", instance="1"}', values: 0+6000x30}
       - {series: 'dlm_quota_refusals_total{job="dlm", namespace="b", instance="1"}', values: 0+6000x30}
-    promql_expr_test:
-      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
-        eval_time: 20m
-        exp_samples:
-          - {labels: '{alertname="LockServerIsOverloaded", job="dlm", namespace="b"}', value: 1}
-
-  - name: an older server counts no quota refusals
-    interval: 1m
-    input_series:
-      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x200}
-      - {series: 'dlm_build_info{job="dlm", namespace="a", instance="1"}', values: 1x200}
-      - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x200}
-      - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
-      - {series: 'dlm_answers_total{job="dlm", namespace="a", instance="1", reason="overloaded"}', values: 0x30}
-      - {series: 'dlm_answers_total{job="dlm", namespace="b", instance="1", reason="overloaded"}', values: 0+600x30}
+      - {series: 'dlm_token_refusals_total{job="dlm", namespace="a", instance="1"}', values: 0x30}
+      - {series: 'dlm_token_refusals_total{job="dlm", namespace="b", instance="1"}', values: 0x30}
     promql_expr_test:
       - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
         eval_time: 20m
