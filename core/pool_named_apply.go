@@ -128,8 +128,7 @@ func (c *Core) checkExclusiveEdit(e *inventoryEdit) reject.Rejection {
 		return reject.New(dlmv1.Reason_REASON_IN_USE, format, e.pool.slotsText(e.diff.Removed))
 	}
 	if c.before(changesUnderExclusiveHold) && !e.diff.Changed.Empty() {
-		const format = "cannot change %s under an exclusive hold until all servers run 0.11 or later, " +
-			"without --compatible-with for an earlier release"
+		const format = "cannot change %s while an exclusive hold has the whole pool"
 		return reject.New(dlmv1.Reason_REASON_IN_USE, format, e.pool.slotsText(e.diff.Changed))
 	}
 	return reject.Rejection{}

@@ -16,9 +16,10 @@ func TestSnapshotWithoutVersionOfBatches(t *testing.T) {
 	w := tell(t)
 	a := w.open()
 	w.send(a.lock("l"))
-	w.core.Replay(w.core.Index()+1, &dlmv1.Batch{Version: core.Version2, Stamp: w.core.Now()}) // selects format 6
+	w.core.Replay(w.core.Index()+1, &dlmv1.Batch{Version: core.Version2, Stamp: w.core.Now()})
 	data := w.core.Snapshot()
 	data = data[:len(data)-crc32.Size-1]
+	data[len("dlmcore")] = 17 // it has today's layout, and allows an old version
 	data = binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)))
 	restored, err := core.Restore(data)
 	if err != nil || restored.Hash() != w.core.Hash() {

@@ -2,13 +2,9 @@ package dlmtest_test
 
 import (
 	"slices"
-	"strings"
 	"testing"
-	"testing/synctest"
 
 	"dlm/client"
-	"dlm/dlmtest"
-	"dlm/grpcserver"
 	"dlm/test/kit/selectorcases"
 )
 
@@ -69,25 +65,6 @@ func TestReentryFollowsTheSharedCases(t *testing.T) {
 				must(t, inner.Unlock(t.Context()))
 			}
 			must(t, outer.Unlock(t.Context()))
-		}
-	})
-}
-
-func TestOlderClusterRefusesOnlyComparisons(t *testing.T) {
-	table := selectorcases.Load(t, "..")
-	synctest.Test(t, func(t *testing.T) {
-		server := dlmtest.Start(t, func(o *grpcserver.Options) { o.CompatibleWith = "0.10" })
-		s := openSession(t, server)
-		for _, c := range table.Valid {
-			_, err := s.TryLock(t.Context(), "undefined", client.Select(c.Selector))
-			if !c.Compares {
-				wantFailure(t, err, client.ErrNotFound)
-				continue
-			}
-			wantFailure(t, err, client.ErrUnsupported)
-			if !strings.Contains(err.Error(), "until all servers run 0.11") {
-				t.Errorf("%q: got %v", c.Selector, err)
-			}
 		}
 	})
 }

@@ -218,7 +218,7 @@ func TestRestoredServerWaits(t *testing.T) {
 	_, err = offline.Restore(dir, &backup, offline.Restoration{TokenFloor: offline.MaxTokenFloor / 2, Wait: time.Hour})
 	check(t, err)
 
-	for _, release := range []string{"0.10", ""} {
+	for _, release := range []string{"0.11", ""} {
 		synctest.Test(t, func(t *testing.T) {
 			l := pipes{make(chan net.Conn), make(chan struct{})}
 			s := startOn(t, Options{Dir: dir, CompatibleWith: release}, l, l.dial)

@@ -2,7 +2,6 @@ package grpcserver
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -142,21 +141,6 @@ func TestHTTPNamedMistakesChangeNothing(t *testing.T) {
 		}
 		u.post(phonesPool+"/disable", `{"names":["pixel","nokia"]}`).wantParts(t, 404, "nokia")
 		u.get(phonesPool).wantParts(t, 200, before)
-	})
-}
-
-func TestHTTPComparisonsFailOnAnOlderCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := pipes{make(chan net.Conn), make(chan struct{})}
-		s := startOn(t, Options{Dir: t.TempDir(), CompatibleWith: "0.10"}, l, l.dial)
-		defer s.stop()
-		u := s.httpUser()
-		defer u.c.CloseIdleConnections()
-		u.must(phonesPool+"/apply", "{"+phonesJSON+"}")
-		u.must("/v1/sessions", fields{}).wantParts(t, 200, `"named_slots"]`)
-		u.post(phonesLock+"/acquire", fields{"selector": "ram>=4"}).wantParts(t, 501, "unsupported")
-		u.batcher("b").expect(op(1, "acquire", "lock", "phones", "selector", "ram>=4"), 501, "unsupported")
-		u.must(phonesLock+"/acquire", fields{"selector": "name=iphone"})
 	})
 }
 

@@ -14,15 +14,18 @@ import (
 type oldCluster struct {
 	*group
 	session uint64
+	version uint64
 }
 
-func newOldCluster(t *testing.T) oldCluster {
-	g := newGroup(t, 3, replica.Config{BatchVersion: core.OldestWritten - 1})
+func newOldCluster(t *testing.T) oldCluster { return newOldClusterOf(t, core.OldestWritten-1) }
+
+func newOldClusterOf(t *testing.T, version uint64) oldCluster {
+	g := newGroup(t, 3, replica.Config{BatchVersion: version})
 	leader := g.leader()
 	s := g.open(leader, 1, 1)
 	g.call(leader, 1, acquire(s, 1, "l"))
 	g.advance(time.Second)
-	return oldCluster{g, s}
+	return oldCluster{g, s, version}
 }
 
 // install restarts a member with a program that supports a batch version.
@@ -50,7 +53,7 @@ func (g oldCluster) wantWayBack(upgraded uint64) {
 		g.t.Fatalf("the upgraded member ends with %v", err)
 	}
 	g.alter = nil
-	g.install(upgraded, core.OldestWritten-1)
+	g.install(upgraded, g.version)
 	g.advance(3 * time.Second)
 	g.open(g.leader(), 9, 9)
 	g.advance(time.Second)
@@ -71,7 +74,7 @@ func TestFollowerOfAnIdleOldLeaderStops(t *testing.T) {
 
 // The leader's own report says nothing about a third member that holds the version back.
 func TestFollowerStopsAtAnOldEntryOfItsLeader(t *testing.T) {
-	g := newOldCluster(t)
+	g := newOldClusterOf(t, core.OldestFollowed-1)
 	leader := g.leader()
 	follower := leader%3 + 1
 	g.dropReports(func(to uint64) bool { return to == follower })
@@ -80,6 +83,32 @@ func TestFollowerStopsAtAnOldEntryOfItsLeader(t *testing.T) {
 	g.call(leader, 1, acquire(g.session, 2, "m"))
 	g.advance(time.Second)
 	g.wantWayBack(follower)
+}
+
+// A new cluster of the last release gets its first request while a member is down for its upgrade.
+// The leader lacks that member's report, and writes its oldest version.
+func TestUpgradedMemberFollowsANewClusterOfTheLastRelease(t *testing.T) {
+	const lastRelease = core.NewestVersion - 1
+	g := newOldClusterOf(t, core.OldestFollowed) // that release's first snapshot has this version too
+	g.crash(3)
+	for _, id := range []uint64{1, 2} {
+		g.member(id).cfg.OldestVersion = core.OldestFollowed
+		g.install(id, lastRelease)
+	}
+	leader := g.leader()
+	s := g.open(leader, 2, 2)
+	if got := g.member(leader).node.Core().Version(); got != core.OldestFollowed {
+		t.Fatalf("the cluster begins with version %d", got)
+	}
+	g.install(3, core.NewestVersion)
+	g.advance(3 * time.Second)
+	g.call(leader, 2, acquire(s, 1, "m"))
+	g.advance(time.Second)
+	for i, m := range g.members {
+		if got := m.node.Core().Version(); m.err != nil || got != lastRelease {
+			t.Errorf("member %d has version %d, and ends with %v", i+1, got, m.err)
+		}
+	}
 }
 
 // The upgraded member wins an election before it has heard of the others' version.

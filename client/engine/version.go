@@ -22,7 +22,7 @@ const OldestVersion = 9
 var errTooOld = &Error{
 	Reason: dlmv1.Reason_REASON_UNSUPPORTED,
 	Detail: fmt.Sprintf("the cluster's log format is older than %d, which this client needs; "+
-		"upgrade all servers to 0.11, without --compatible-with", OldestVersion),
+		"upgrade all servers to 0.12 or later, without --compatible-with", OldestVersion),
 }
 
 // isFromOldCluster reports whether an answer would let an open or a takeover proceed in a cluster

@@ -10,9 +10,9 @@ import (
 	"dlm/core"
 )
 
-func TestOldestVersionIsThatOfTheServer(t *testing.T) {
-	if OldestVersion != core.OldestWritten {
-		t.Errorf("the engine needs format %d, but servers run from %d", OldestVersion, core.OldestWritten)
+func TestOldestVersionIsThatOfTheLastRelease(t *testing.T) {
+	if OldestVersion != core.OldestFollowed {
+		t.Errorf("the engine needs format %d, but a leader of the last release may write %d", OldestVersion, core.OldestFollowed)
 	}
 }
 

@@ -10,7 +10,7 @@ const (
 	StreamServer
 	StreamClient
 	StreamNet
-	StreamRaft
+	_ // keeps the numbers of the later streams
 	StreamData
 	StreamDiskFaults
 	StreamDrain

@@ -15,7 +15,11 @@ var stablePackages = []string{"dlm/api/dlm/v1", "dlm/api/dlm/v1/dlmv1grpc", "dlm
 
 // acceptedChanges has lines of apicheck about names that no page of the last release's manual shows.
 // Each needs an upgrade step in the changelog. Recording the next release empties the list.
-var acceptedChanges = []string{}
+var acceptedChanges = []string{
+	"dlm/api/dlm/v1: ComparisonsUnsupported: removed",
+	"dlm/api/dlm/v1: ComparisonsVersion: removed",
+	"dlm/api/dlm/v1: NamedSlotsVersion: removed",
+}
 
 // Programs written against the Go packages of the last release still compile.
 func TestGoAPI(t *testing.T) {

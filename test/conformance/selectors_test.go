@@ -44,9 +44,10 @@ func selectorTable(r *run) {
 	}
 }
 
-// withoutComparisons sends the operators to a cluster that has only = and !=.
+// withoutComparisons holds the last release's server at the oldest log format that clients accept.
+// Its selectors have only = and !=.
 func withoutComparisons(r *run) {
-	r.ownCluster(clusterSpec{program: r.server, size: 1, flags: []string{"--compatible-with", "0.10"}})
+	r.ownCluster(clusterSpec{program: r.previousServer, size: 1, flags: []string{"--compatible-with", "0.10"}})
 	r.applyPhones("pixel", "galaxy", "iphone")
 	together(r, r.librariesWith(hasComparisons), func(l *library) {
 		a := r.join(l).actor("client", forever)

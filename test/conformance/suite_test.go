@@ -92,12 +92,9 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 		joint, selected = slices.Concat(joint, measurements), slices.Concat(longScenarios, selected)
 	}
 	for _, sc := range joint {
-		if (sc.name == "old-server" || sc.name == "rolling-upgrade") && s.previousServer == "" {
+		if (sc.name == "without-comparisons" || sc.name == "rolling-upgrade") && s.previousServer == "" {
 			fmt.Printf("skipping %s: this clone lacks the last release's commit (git fetch --unshallow gets it)\n", sc.name)
 			continue
-		}
-		if sc.name == "old-server" && *released != "" {
-			continue // a release serves the formats of its own servers
 		}
 		if sc.needs.has(hasFleets) && len(s.librariesWith(hasFleets)) == 0 {
 			continue

@@ -11,8 +11,6 @@ func (x *Request) NeededVersion() uint64 {
 		return RefuseNamedPoolVersion
 	case x.GetChangePool().NeedsReasons():
 		return ReasonsVersion
-	case x.needsComparisons():
-		return ComparisonsVersion
 	}
 	return 0
 }

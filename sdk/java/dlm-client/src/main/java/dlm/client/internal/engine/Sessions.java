@@ -24,7 +24,7 @@ final class Sessions {
   static final String ROLLED_BACK = "the cluster has restarted from older data";
   private static final String TOO_OLD =
       "the cluster is too old for this library: its log format is below 9; "
-          + "upgrade all members to 0.11 or later, without a --compatible-with below 0.10";
+          + "upgrade all members to 0.12 or later, without --compatible-with";
   private static final int MAX_PER_TTL = 64;
 
   final TtlNegotiation negotiation;
