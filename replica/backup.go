@@ -14,7 +14,7 @@ import (
 
 // backupState tracks the running backup. A backup is a copy of the lock table at one log index, and
 // of every data file up to its length at that index. The table is copied at once, which is quick
-// because sessions are left out. The files follow in pieces, each when the caller asks for it.
+// because sessions are left out. The data files follow in pieces, each when the caller asks for it.
 //
 //	StartBackup --> read index --> header and state
 //	NextBackup  --> pieces of files (repeated)

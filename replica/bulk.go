@@ -59,9 +59,9 @@ func (n *Node) bulkWindow() int {
 	return n.peers.bulkWindow
 }
 
-// resizeBulkWindow adapts the window to a proposal's commit latency. It must run before the
-// proposal's requests are answered. The new window is the bytes in flight, scaled by the ratio of
-// the target latency to the measured one, but by at most 2.
+// resizeBulkWindow adapts the limit on large requests in flight (the bulk window) to a proposal's
+// commit latency. It must run before the proposal's requests are answered. The new window is the bytes
+// in flight, scaled by the ratio of the target latency to the measured one, but by at most 2.
 func (n *Node) resizeBulkWindow(p proposal) {
 	if !p.requests.HasBulk() {
 		return

@@ -30,7 +30,8 @@ import (
 // are blocked. The losses add up, so cluster time stands still if idle leaders keep crashing within
 // stampEvery. All of this only lengthens leases.
 const (
-	// stampEvery is the interval of those batches. A crash normally leaves no more time unlogged.
+	// stampEvery is the interval of an idle leader's empty batches. It normally bounds the cluster time
+	// that a crash loses.
 	stampEvery = 5 * time.Second
 	// maxUnloggedAtTransfer is the most time that a leader normally leaves unlogged when it stops or
 	// transfers leadership. It is not 0, so that a busy leader's clients do not wait for another
@@ -44,7 +45,7 @@ const (
 type clusterClock struct {
 	stamp    uint64
 	at       time.Duration // the monotonic clock's reading at that stamp
-	stopping bool          // Stop has been called since that stamp, so a last one may be due
+	stopping bool          // Stop has been called since that stamp, so a final stamp may be due
 	offered  bool          // a transfer of leadership has begun since that stamp
 }
 

@@ -23,7 +23,7 @@ import (
 // member whose log has the same term at that index has the same entries up to it, and may commit
 // them without a leader.
 
-// commitHint returns the commit index to attach to a Raft message; nil for most messages.
+// commitHint returns the committed index and term to attach to a Raft message; nil for most messages.
 func (n *Node) commitHint(m *raftpb.Message) *dlmv1.PeerCommitted {
 	rejection := m.GetType() == raftpb.MessageType_MsgPreVoteResp && m.GetReject()
 	if rejection || m.GetType() == raftpb.MessageType_MsgPreVote {

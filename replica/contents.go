@@ -15,7 +15,7 @@ type Contents struct {
 	// Core is the lock table as of the snapshot; after Replay, as of the end of the log.
 	Core    *core.Core
 	entries []*raftpb.Entry
-	used    bool // the log has a client's request, or the snapshot is not a new cluster's
+	used    bool // the log has a client's request, or the snapshot is later than the initial one
 }
 
 // Understand restores the snapshot and validates every log entry, without applying any. It keeps

@@ -7,8 +7,8 @@ import (
 	"dlm/replica/internal/checkpoint"
 )
 
-// A deleted file stays on the disk, and in every download, until a snapshot omits it. So a deletion
-// causes a snapshot: soon if a disk is short of space, and otherwise after a pause.
+// A deleted data file stays on the disk, and in every download, until a snapshot omits it. So a
+// deletion causes a snapshot: soon if a disk is short of space, and otherwise after a pause.
 
 // longestDeletionRest bounds the pause after a slow snapshot, whose time may include a wait for a quorum.
 const longestDeletionRest = 45 * time.Second
@@ -38,6 +38,7 @@ func (n *Node) checkpointFreesFiles() bool {
 	return n.rested(lastAt) && n.anyMemberShort()
 }
 
+// anyMemberShort reports whether this member or another is short of disk space.
 func (n *Node) anyMemberShort() bool {
 	short := func(id uint64) bool {
 		r, current := n.currentReport(id)

@@ -14,7 +14,8 @@ import (
 func (n *Node) Describe() *dlmv1.PeerHello {
 	cluster, conf := n.core.ClusterID(), n.members.conf
 	stored, _ := n.storage.LastIndex() // MemoryStorage has no errors
-	// A snapshot counts as use, as it does for a server that starts from a copy of this directory.
+	// Any snapshot after the initial one sets Used, as it would on a server that starts from a copy of
+	// this directory.
 	h := &dlmv1.PeerHello{
 		ClusterId: cluster[:], Member: n.cfg.MemberID, Members: n.core.Members(),
 		Applied: max(n.applied, min(n.rn.BasicStatus().GetCommit(), stored)), LastIndex: n.log.last,

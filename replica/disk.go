@@ -18,8 +18,8 @@ type DiskLevel int
 const (
 	// DiskOK: nothing is refused.
 	DiskOK = DiskLevel(space.OK)
-	// DiskTight: less than the reserve is free, or a write did not fit. Appends are refused. If only
-	// inodes are short, appends to existing files are not.
+	// DiskTight: less than the reserve (Disk.Reserve) is free, or a write did not fit. Appends are
+	// refused. If only inodes are short, appends to existing files are still accepted.
 	DiskTight = DiskLevel(space.Tight)
 	// DiskLow: the log's next segment does not fit, and the active one is nearly full. Opens,
 	// acquires and new limits are refused as well.
@@ -49,7 +49,8 @@ type Disk struct {
 }
 
 // SpaceInterval is how old the measurement of free space may become. Other programs fill disks too,
-// so any Flush after that measures again, which writes nothing. NextTimer does not ask for it.
+// so the first Flush after this time measures again. Measuring writes nothing, and NextTimer schedules
+// no Flush for it.
 const SpaceInterval = space.Interval
 
 // Disk returns the state of the node's disk.

@@ -41,7 +41,8 @@ func DecodeEntry(e *raftpb.Entry) (*dlmv1.Batch, error) {
 	return b, nil
 }
 
-// parseEntry is DecodeEntry without the validation, for an entry that has passed it before.
+// parseEntry returns an entry's batch, or nil if it has none. It does not check for unknown versions
+// and fields, so use it for entries that DecodeEntry has accepted before.
 func parseEntry(e *raftpb.Entry) (*dlmv1.Batch, error) {
 	data := e.GetData()
 	if isConfChange(e) {

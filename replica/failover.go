@@ -14,8 +14,8 @@ import (
 // This file connects Raft to package failure, which decides when a leader has failed and when to
 // campaign.
 
-// earlyPreVote is a request that Raft ignored because this member still followed a leader. Members
-// notice a failure at slightly different times, and the first one should not have to ask again.
+// earlyPreVote is a pre-vote request that Raft ignored because this member still followed a leader.
+// Members notice a failure at slightly different times, and the first one should not have to ask again.
 type earlyPreVote struct {
 	request *raftpb.Message
 	at      time.Duration
@@ -23,7 +23,7 @@ type earlyPreVote struct {
 
 // PeerLost reports that another member's process has exited: its connection was closed, and the
 // next one refused. A member that is merely silent is not reported. If it was the leader, the
-// election begins at once. stepPeer reports a leader that has stepped down in the same way.
+// election begins at once. stepPeer also calls PeerLost for a leader that has stepped down.
 func (n *Node) PeerLost(now time.Duration, id uint64) {
 	n.observeClock(now)
 	if n.err != nil || !n.hasPeers || id == n.cfg.MemberID {
@@ -83,8 +83,8 @@ func (n *Node) forgetLeader() {
 }
 
 // leaderChanged tells the failure detector of Raft's new leader. It must be called before stopLeading.
-// The followers of a starved leader may time out before it transfers leadership. It then has the
-// longest log and would win their election, so it abstains.
+// If a leader is starved of CPU time, its followers may time out before it transfers leadership. It has
+// the longest log and would win the next election, so it does not campaign for a while.
 func (n *Node) leaderChanged(leader uint64) {
 	n.detector.LeaderChanged(n.now, leader)
 	if n.leadsStarved() {
@@ -94,7 +94,7 @@ func (n *Node) leaderChanged(leader uint64) {
 
 // campaign starts an election if it is this member's turn.
 func (n *Node) campaign() {
-	if n.countPreVotes() { // a rival has not answered in time
+	if n.countPreVotes() { // the wait for a rival candidate's response has expired
 		n.processReady()
 	}
 	if !n.hasPeers || !n.detector.CampaignDue(n.now) || !n.mayCampaign() {
@@ -134,7 +134,7 @@ func (n *Node) stepPeer(m *raftpb.Message) {
 	switch from := m.GetFrom(); m.GetType() {
 	case raftpb.MessageType_MsgPreVote:
 		if n.showsResignation(m) {
-			n.PeerLost(n.now, from) // as after an exit, its late appends must not restore it
+			n.PeerLost(n.now, from) // its delayed appends must not make it the leader again
 		}
 		if n.rn.BasicStatus().Lead != raft.None {
 			others := slices.DeleteFunc(n.peers.early, func(e earlyPreVote) bool { return e.request.GetFrom() == from })
@@ -142,7 +142,7 @@ func (n *Node) stepPeer(m *raftpb.Message) {
 		} else if m.GetIndex() == n.log.last && n.detector.Prevails(n.now, from, m.GetTerm()) {
 			return
 		}
-		defer n.processReady() // a grant must take effect before the next message
+		defer n.processReady() // a granted pre-vote must take effect before the next message
 	case raftpb.MessageType_MsgPreVoteResp:
 		n.detector.PreVoteAnswered(from)
 		defer n.countPreVotes()
@@ -157,14 +157,15 @@ func (n *Node) stepPeer(m *raftpb.Message) {
 }
 
 // showsResignation reports whether a request for pre-votes comes from the leader that this member
-// follows, which has therefore stepped down or restarted. A request from before its election names
-// no later term than the one that it leads.
+// follows, which has therefore stepped down or restarted. A delayed request from before that leader's
+// election does not count: its term is at most the current one.
 func (n *Node) showsResignation(preVote *raftpb.Message) bool {
 	st := n.rn.BasicStatus()
 	return preVote.GetFrom() == st.Lead && preVote.GetTerm() > st.GetTerm()
 }
 
-// countPreVotes passes the granted pre-votes to Raft once no rival is awaited, and reports whether it did.
+// countPreVotes passes the granted pre-votes to Raft and reports whether it did. It holds them back
+// while this member awaits the response of a rival candidate, and drops them if it has yielded to one.
 func (n *Node) countPreVotes() bool {
 	granted := n.peers.preVotes
 	if len(granted) == 0 || n.detector.AwaitsRival(n.now) {

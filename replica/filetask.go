@@ -16,7 +16,7 @@ import (
 // FileTask is a list of jobs for the file goroutine.
 type FileTask struct {
 	task filequeue.Task
-	owed uint64 // see wal.Store.Expect
+	owed uint64 // bytes that data files and snapshots still need; see wal.Store.Expect
 }
 
 // FileResult is the outcome of a FileTask.
@@ -85,8 +85,8 @@ func (n *Node) fileJobDone(j filequeue.Job) {
 	}
 }
 
-// removeDeletedFiles starts a removal if the disk is too full to leave that to the next snapshot.
-// retry allows another attempt after an incomplete one.
+// removeDeletedFiles removes deleted data files from the disk now, if the disk is too full to wait for
+// the next snapshot. retry allows another attempt after an incomplete one.
 func (n *Node) removeDeletedFiles(retry bool) {
 	if !retry || n.stopped {
 		return

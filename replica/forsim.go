@@ -51,8 +51,8 @@ func (r LogResult) Wrote() bool { return r.wrote && r.err == nil }
 // Writes reports whether the task writes appends to a data file.
 func (t *FileTask) Writes() bool { return t.task.Writes() }
 
-// LetsGo reports whether the task deletes the data file, if it exists: after it has completed a
-// snapshot, or ahead of one.
+// LetsGo reports whether the task deletes the data file, if it exists. A task does that when it
+// completes a snapshot, or earlier on a full disk.
 func (t *FileTask) LetsGo(id uint64) bool {
 	return t.task.Contains(func(j filequeue.Job) bool {
 		switch j := j.(type) {

@@ -5,7 +5,8 @@ import (
 	"dlm/replica/internal/handover"
 )
 
-// This file carries out the steps of package handover.
+// A stopping leader first lets its clients connect to its successor, and then transfers leadership.
+// Package handover times these steps, and this file carries them out.
 
 // handingOver reports whether this is a stopping leader that is still trying to transfer leadership.
 func (n *Node) handingOver() bool {

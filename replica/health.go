@@ -9,6 +9,9 @@ import (
 	"dlm/replica/internal/placement"
 )
 
+// This file builds the leader's view of the members' health, from which package placement decides who
+// votes and who leads.
+
 // restartGrace is how long a silent member is still expected to return. A restart takes less.
 const restartGrace = 10 * time.Second
 

@@ -37,7 +37,8 @@ const randomBits = 24
 // LaterStart reports whether incarnation number a has a higher counter than b.
 func LaterStart(a, b uint64) bool { return a>>randomBits > b>>randomBits }
 
-// begin chooses this start's number from the stored one. The log's numbers must have been noted.
+// begin derives this start's incarnation number from the one in the data directory. Call note and
+// noteEntries first, for the numbers in the log.
 func (s *incarnations) begin(id, stored uint64, random uint32) {
 	s.own = stored
 	logged := stored == 0 || s.newest[id] == stored
@@ -47,7 +48,7 @@ func (s *incarnations) begin(id, stored uint64, random uint32) {
 	}
 }
 
-// note records the numbers in a member table.
+// note records the incarnation numbers that a member table contains.
 func (s *incarnations) note(table *dlmv1.Members) {
 	for _, m := range table.GetMembers() {
 		if LaterStart(m.GetStart(), s.newest[m.GetId()]) {
@@ -56,8 +57,8 @@ func (s *incarnations) note(table *dlmv1.Members) {
 	}
 }
 
-// noteEntries records the numbers in log entries. It includes uncommitted entries, because a member
-// may be asked for its vote before they are committed.
+// noteEntries records the incarnation numbers that log entries contain. It includes uncommitted
+// entries, because a member may be asked for its vote before they are committed.
 func (s *incarnations) noteEntries(entries []*raftpb.Entry) error {
 	for _, e := range entries {
 		if !isConfChange(e) {

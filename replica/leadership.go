@@ -96,9 +96,10 @@ func (n *Node) transferLeader(to uint64) {
 	n.processReady()
 }
 
-// transferNeedsStamp reports whether the successor would lose too much time. A stalled leader logs it
-// only at its first attempt: if the followers get its entries but no heartbeat and no call to
-// campaign, an entry at every attempt would keep them from electing another.
+// transferNeedsStamp reports whether the leader should log the cluster time before a transfer, because
+// the successor would otherwise resume from too old a stamp. A stalled leader does so only at its first
+// attempt. Its followers may be receiving entries but neither heartbeats nor the request to campaign,
+// and an entry at every attempt would then keep them from electing another leader.
 func (n *Node) transferNeedsStamp() bool {
 	if n.clock.offered && n.applied < n.log.last {
 		return false

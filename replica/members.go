@@ -32,7 +32,7 @@ type membership struct {
 	nextCheckAt    time.Duration            // when to consider a change again; at most once a tick
 	joining        map[uint64]*dlmv1.Member // servers that have asked to join
 	leaving        map[uint64]bool          // members that an operator has asked to remove
-	successors     map[uint64]uint64        // leaving member -> the one that takes its place
+	successors     map[uint64]uint64        // leaving member -> the member that takes its place
 	addedAt        map[uint64]time.Duration // when this leader added each recent member
 	resignUntil    time.Duration            // when an operator's request for another leader expires
 	lag            placement.Lag

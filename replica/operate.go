@@ -44,7 +44,8 @@ func (n *Node) Remove(now time.Duration, id uint64) (done bool, err error) {
 	return false, nil
 }
 
-// Replace is like Remove, and gives the member's seniority to a successor, unless that is 0.
+// Replace asks for a member's removal, with the same results as Remove. Unless successor is 0, that
+// member takes the removed one's position in the member table, which decides who votes.
 func (n *Node) Replace(now time.Duration, id, successor uint64) (done bool, err error) {
 	done, err = n.Remove(now, id)
 	if n.members.leaving[id] && successor != 0 {

@@ -19,7 +19,7 @@ type peerState struct {
 	early  []earlyPreVote // at most one from each member
 
 	preVotes   []*raftpb.Message // granted to this member; see countPreVotes
-	bulkWindow int               // see Node.bulkWindow
+	bulkWindow int               // limit on the bytes of large requests in flight
 }
 
 // PeerFrame is an encoded PeerMessage for another member. It may be lost, duplicated or delayed.
@@ -45,7 +45,7 @@ func (n *Node) tick() {
 		n.watchProgress()
 	}
 	n.tickElections()
-	if leads { // not n.leading: it may need the lagging member to commit its first entry
+	if leads { // even before n.leading: its first commit may need the lagging member
 		n.notifyBehind()
 	}
 }

@@ -53,7 +53,8 @@ func (n *Node) placementLog() placement.Log {
 	}
 }
 
-// largestProposalIsOrphaned reports whether most of its bytes are from clients that have disconnected.
+// largestProposalIsOrphaned reports whether most bytes of the largest uncommitted batch are from
+// clients that have disconnected.
 func (n *Node) largestProposalIsOrphaned() bool {
 	var largest proposal
 	for _, p := range n.proposed.queue {

@@ -47,7 +47,7 @@ func (r roster) hasFinalRole(applied uint64) bool {
 		return !isJoint(conf) || slices.Contains(conf.GetVotersOutgoing(), self)
 	}
 	if isJoint(conf) {
-		return false // a spare may be taking the place of the voter that this member replaces
+		return false // another learner may be taking the vote that is meant for this member
 	}
 	// A learner at a voter's address is that voter's replacement, and will be promoted.
 	address := r.own.GetAddress()

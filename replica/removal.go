@@ -104,6 +104,6 @@ func (n *Node) pollRemoval() {
 // sender is still a member, and rejectRemoved answers it if the sender was removed.
 func (n *Node) removalPoll() *dlmv1.PeerMessage {
 	self := proto.CloneOf(n.self())
-	self.Start = 0 // see joiningMember
+	self.Start = 0 // the incarnation number travels outside the record (joiningMember)
 	return &dlmv1.PeerMessage{Join: &dlmv1.PeerJoin{Member: self}}
 }

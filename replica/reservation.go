@@ -9,8 +9,8 @@ import (
 
 // After a failover, the former leader's clients compete for connections with those that it refused
 // at its connection limit. A server cannot tell them apart until their first request. So a new leader
-// reserves as many connections as its predecessor had, and ends a stream or call that opens a session in
-// their place.
+// reserves as many connections as its predecessor had, and ends a stream or call that would use a
+// reserved connection to open a new session.
 
 // reservationLasts is how long a new leader waits for its predecessor's clients. A client with a
 // session reconnects within seconds, whatever its TTL.
@@ -19,9 +19,9 @@ const reservationLasts = 30 * time.Second
 // reservation is the connections that are kept for the former leader's clients.
 type reservation struct {
 	open      int             // see SetConnections
-	size      int             // as that leader last reported it
+	size      int             // how many to reserve, as that leader last reported
 	streams   map[uint64]bool // the streams and calls that have sent a request; true if they began without a session
-	newcomers int             // how many of them are true
+	newcomers int             // how many of those began without a session
 }
 
 // Displaces reports whether a stream or call must be ended instead of passing its frame to Receive, because it

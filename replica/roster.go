@@ -31,7 +31,7 @@ func (n *Node) roster() roster {
 func (r roster) describe(
 	now time.Duration, v *placement.View, own *dlmv1.PeerReport, disputed map[uint64]bool,
 ) []*dlmv1.MemberInfo {
-	ids := slices.Concat(v.Voters, v.Learners, r.conf.GetLearnersNext()) // the last are being demoted
+	ids := slices.Concat(v.Voters, v.Learners, r.conf.GetLearnersNext()) // LearnersNext are being demoted
 	slices.Sort(ids)
 	all := make([]*dlmv1.MemberInfo, 0, len(ids))
 	for _, id := range ids {
@@ -111,8 +111,8 @@ func (r roster) after(changes []*raftpb.ConfChangeSingle) *dlmv1.Members {
 }
 
 // without removes a member from the order of seniority. Its replacement moves up to its position, so
-// that a spare does not keep its vote. That is the member that an operator has named, or else one
-// that has taken its address.
+// that the vote goes to the replacement and not to a learner that stood in. The replacement is the
+// member that an operator has named, or else one that has taken its address.
 func (r roster) without(order []uint64, id uint64) []uint64 {
 	i := slices.Index(order, id)
 	if i < 0 {

@@ -25,16 +25,18 @@ func (n *Node) earlySnapshotDue() bool {
 	return rested && onDisk >= logPerSnapshot*n.snapshotCost()
 }
 
-// snapshotCost is at least half of the bytes that a snapshot writes. Besides the lock
-// table, which lists all files, it syncs each file that is open for writing.
+// snapshotCost estimates the bytes that a snapshot writes. A snapshot writes the lock table, and syncs
+// each data file that is open for writing. The estimate is the larger of the two, and so at least half
+// of their sum.
 func (n *Node) snapshotCost() uint64 {
 	files, _ := n.core.FileTotals()
 	synced := min(uint64(files), n.snap.since.appends, wal.DefaultOpenFiles)
 	return max(n.snap.size, synced*wal.FileBytes)
 }
 
-// retention divides the applied entries into the intervals that snapshots would have without early
-// ones. The last complete interval and the present one stay in memory.
+// retention decides which applied entries stay in memory for lagging members. It divides the log into
+// intervals of about Config.SnapshotBytes, as snapshots would if none came early. The last complete
+// interval and the present one stay in memory.
 type retention struct {
 	expired uint64 // the index at which the last complete interval began
 	began   uint64 // the index at which the present one began

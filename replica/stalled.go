@@ -11,8 +11,9 @@ import (
 // Stalled returns for how long this member, as the elected leader, has been unable to commit.
 // It is 0 until that has lasted for stall.After.
 func (n *Node) Stalled() time.Duration {
-	// A hung write without entries, such as a sync marker, blocks all proposals. In a cluster, a tick
-	// then adds an entry (watchProgress), but a single server has no ticks.
+	// A hung write without entries, such as the empty frame that follows an idle log's last batch,
+	// blocks all proposals. In a cluster, a tick then adds an entry (watchProgress), but a single
+	// server has no ticks.
 	if n.leading && !n.hasPeers && n.log.busy {
 		return n.stall.StalledBehind(n.now, n.log.startedAt)
 	}
@@ -25,7 +26,8 @@ func (n *Node) observeStall() {
 	n.stall.Observe(n.now, n.applied, elected && n.applied < n.log.last)
 }
 
-// markStall adds a stall, and the voters that cause it, to the list of members.
+// markStall records in the list of members how long the leader has been unable to commit, and which
+// voters it is waiting for.
 func (n *Node) markStall(members []*dlmv1.MemberInfo, v *placement.View) {
 	length := n.Stalled()
 	if length == 0 {

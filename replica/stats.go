@@ -24,7 +24,8 @@ type Stats struct {
 	Answers        Answers
 	// QuotaRefusals counts the "overloaded" responses that a request quota caused.
 	QuotaRefusals uint64
-	// TokenRefusals counts the "overloaded" responses to JWTs that are not accepted for new work.
+	// TokenRefusals counts the "overloaded" responses to requests whose JWT the server does not accept
+	// at present.
 	TokenRefusals uint64
 	// Snapshots counts the saved snapshots, and SnapshotIndex is the index of the last one.
 	Snapshots, SnapshotIndex uint64
@@ -40,11 +41,12 @@ type Stats struct {
 	// Disputed counts the members whose lock tables differ while no quorum agrees on one. It is 0
 	// except on the leader.
 	Disputed int
-	// Leader says that this member knows the leader. CaughtUp is the result of Node.CaughtUp.
+	// Leader says that this member knows the leader. CaughtUp says that it leads, or that the leader
+	// considers it healthy.
 	Leader, CaughtUp bool
 	// Lag is how many entries this member is behind the applied index that the leader last reported.
 	Lag uint64
-	// Stalled is the result of Node.Stalled.
+	// Stalled is how long this leader has been unable to commit. It is 0 for the first few seconds.
 	Stalled time.Duration
 }
 

@@ -67,8 +67,8 @@ func (s *Survivor) Backup(from *wal.Store, write func([]byte) error) error {
 	return write(e.End())
 }
 
-// forgetRemovedFiles leaves out the files that the cluster has deleted, and this member has removed,
-// after the end of its log.
+// forgetRemovedFiles leaves out the files that entries beyond this member's log have deleted. A member
+// with a full disk may already have removed those, after it learned of the deletion from a snapshot.
 func (s *Survivor) forgetRemovedFiles(from *wal.Store) {
 	var removed []string
 	s.Core.EachFile(func(r core.FileRecord) {

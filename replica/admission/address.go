@@ -6,17 +6,18 @@ import (
 	"strings"
 )
 
-// A leader takes a new member at an existing member's address for its replacement, and removes the one
-// that it cannot reach there. A removal is final, so an empty server first checks that its address is
-// its own. A directory that already belongs to a cluster is never checked.
+// If a new member has an existing member's address, the leader treats it as a replacement, and removes
+// the existing member once that is unreachable. A removal is final, so an empty server first checks
+// that its address is its own. A directory that already belongs to a cluster is never checked.
 
 // copiedAddress ends every refusal of an address.
 const copiedAddress = "if the flags were copied from another server, give each server its own --advertise; " +
 	"if this is intended, add --allow-shared-address"
 
 // MayAdvertise returns nil unless the address of the empty server self belongs to another running
-// server. atOwn are the answers at that address, and others those at the addresses to join. Silence
-// is no objection: a server behind NAT may not reach itself, and one that is replaced is gone.
+// server. atOwn are the answers at that address, and others those at the addresses to join. An address
+// that does not answer is accepted: a server behind NAT may not reach itself, and a server that is
+// being replaced no longer runs.
 func MayAdvertise(self *Hello, atOwn, others []Answer) error {
 	isSelf := func(a Answer) bool { return a.Peer != nil && a.Peer.GetMember() == self.GetMember() }
 	reachesSelf := slices.ContainsFunc(atOwn, isSelf)

@@ -2,9 +2,9 @@ package admission
 
 import "fmt"
 
-// Neighbors are the paths, relative to a data directory, where its data is if --data is one level
-// off: the parent, and the names that the systemd unit and the Helm chart use. A store beside the
-// directory, or further away, is that of another server.
+// Neighbors returns the paths, relative to a data directory, at which the server's data would be if
+// --data were one level too deep or too shallow: the parent, and the subdirectories that the systemd
+// unit and the Helm chart use. Data in a sibling directory, or further away, belongs to another server.
 func Neighbors() []string { return []string{"..", "data", "dlm"} }
 
 // Place is what a starting server finds at and around its data directory.
@@ -16,8 +16,9 @@ type Place struct {
 	Stores []string
 }
 
-// MayUse returns nil unless the first start in a directory probably means a neighbor. Such a start
-// would create a second cluster, which grants the held locks again, or replace a member that has its data.
+// MayUse returns an error if the directory was never used but a neighbor holds data, because --data is
+// then probably wrong. Starting there would create a second cluster, which grants the held locks again,
+// or would replace a member that still has its data.
 func MayUse(p Place) error {
 	if p.Used || len(p.Stores) == 0 {
 		return nil

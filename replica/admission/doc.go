@@ -14,7 +14,8 @@
 //	                       empty <-- Rejoin -- fenced
 //
 // Before its first step, an empty directory must also have an address of its own (address.go), and
-// must not be one level off another one (directory.go).
+// must not be the parent or child of a directory with data, which suggests a wrong --data
+// (directory.go).
 //
 // Raft protects a cluster with several voters against one bad directory, so another cluster's
 // presence never fences its members. A sole voter commits without asking anybody, so it yields to

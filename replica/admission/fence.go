@@ -79,8 +79,9 @@ func Judge(self *Hello, e Encounter) *Fence {
 
 func judgeOtherCluster(self *Hello, e Encounter) *Fence {
 	peer := e.Peer
-	// Former members that return could form a quorum. A successor that only probes them does not stop
-	// them: it may be a drill on a copy.
+	// If this cluster was replaced with 'dlm members recover', its returning members could still form a
+	// quorum. So they are fenced when they dial the new cluster. They are not if the new cluster dials
+	// them, because the recovery may be a rehearsal on a copy of the data.
 	if e.Dialed && Replaces(peer, self) {
 		return fence(Replaced, "its cluster was replaced by cluster %x at %s with 'dlm members recover'",
 			peer.GetClusterId(), e.Where)
@@ -135,7 +136,7 @@ func hasLaterHistory(self, peer *Hello) bool {
 	sameVoters := slices.Equal(peer.GetVoters(), self.GetVoters())
 	elsewhere := sameVoters && AddressOf(peer, self.GetMember()) != self.GetAddress()
 	if elsewhere && self.GetPhase() == Running {
-		return false // it may be the learner of a copy, which must not stop its running original
+		return false // the peer may follow a copy of this server, which must not stop the original
 	}
 	joinedLater := record(self, peer.GetMember()) == nil && record(peer, peer.GetMember()) != nil
 	return joinedLater || peer.GetApplied() > self.GetLastIndex()

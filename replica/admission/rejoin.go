@@ -15,13 +15,14 @@ const QuorumTime = 2 * time.Second
 // automatically.
 var ErrKeep = errors.New("--rejoin does not move this directory aside")
 
-// Rejoin decides when a fenced or corrupt data directory may be set aside.
+// Rejoin decides when a fenced or corrupt data directory may be set aside (moved into a subdirectory),
+// so that the server can join its cluster again as a new, empty member.
 type Rejoin struct {
-	// Directory describes what the directory holds. Of a corrupt one only the cluster is known, if
-	// that, and Used must be true.
+	// Directory describes what the directory holds. For a corrupt directory it has at most the cluster
+	// ID, and Used must be true.
 	Directory *Hello
 
-	leader uint64        // the process that has confirmed its quorum in every round
+	leader uint64        // process ID of the leader that had a quorum in consecutive probe rounds
 	since  time.Duration // when the first of those rounds ended
 }
 

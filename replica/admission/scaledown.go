@@ -25,8 +25,9 @@ func podAt(address string) (set statefulSet, ordinal int) {
 }
 
 // undoScaleDown returns a further sentence of advice if this member is a pod of a StatefulSet whose
-// last voter is unreachable, and otherwise "". Nobody can start such a pod except by scaling up. The
-// addresses tell all that is needed, so servers do not use the Kubernetes API.
+// highest-numbered voter, and every pod above it, is unreachable, and otherwise "". Nobody can start
+// such a pod except by scaling up. The addresses tell all that is needed, so servers do not use the
+// Kubernetes API.
 func (s Survey) undoScaleDown() string {
 	var own statefulSet
 	for _, m := range s.Members {

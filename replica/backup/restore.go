@@ -16,7 +16,7 @@ type Target struct {
 }
 
 // Restore creates a data directory from a backup, and returns its lock table. r must be fresh from
-// NewReader. The directory must be missing or empty, apart from the files named in besides.
+// NewReader. The directory must be missing or empty, apart from the files that the last arguments name.
 //
 // After any error or crash, a server either finds a complete store or rejects the directory
 // (wal.ErrUnfinished). After an error, Restore removes what it has written, if the disk allows.

@@ -37,9 +37,11 @@ type View struct {
 	Self   uint64
 	Leads  bool   // it is the leader, and has applied everything that earlier leaders acknowledged
 	Leader uint64 // the member that it believes to be the leader, possibly itself; 0 = none
-	// Succeeds says that a stopping leader has named it as its successor, and sent its clients here.
+	// Succeeds says that a stopping leader has named this member as its successor, and sent its clients
+	// here.
 	Succeeds bool
-	// Parting says that it has transferred leadership, and waits for its clients to disconnect.
+	// Parting says that this member has transferred leadership, and waits for its clients to
+	// disconnect.
 	Parting bool
 }
 
@@ -59,7 +61,8 @@ const (
 	Pass
 	// Close means to close the client's connection, and any connection to another member.
 	Close
-	// Identify means to send a follower's hello. The connection then stands by indefinitely.
+	// Identify means to send the client a hello that names the cluster and says that this member is a
+	// follower. The connection then stays idle, as a standby, until this member leads.
 	Identify
 )
 
@@ -85,9 +88,9 @@ type Conn struct {
 // member has forwarded it. Call Decide next.
 func New(relayed bool) *Conn { return &Conn{relayed: relayed} }
 
-// NewProbe is like New for a client that wants to be served by the leader only, and asks any other
-// member for the cluster ID. A member without a leader does not answer: it may be left over from
-// a cluster that no longer grants anything.
+// NewProbe returns the state of a new connection whose client does not want to be forwarded. The leader
+// serves it, and any other member only tells it the cluster ID. A member without a leader does not
+// answer: it may be left over from a cluster that no longer grants anything.
 func NewProbe() *Conn { return &Conn{probe: true} }
 
 // Pause returns how long to wait before calling Retry, after Broke has returned Wait.

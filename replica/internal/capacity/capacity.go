@@ -1,8 +1,8 @@
 // Package capacity tells a leader whether the other members' disks can take another append.
 //
 // Each member reports how much it can still store, as of the last entry that it has applied. The
-// leader subtracts what all later appends take. So a report may be old, or come from a member that
-// lags, and still promises no more than the member has.
+// leader subtracts what all later appends take. So the estimate is never too high, even if the report
+// is old or the member lags.
 package capacity
 
 import (
@@ -59,17 +59,18 @@ type Ledger struct {
 	limits    map[uint64]Amount // by member: the total at which its disk reaches its reserve
 }
 
-// sum is what some appends take.
+// sum is the disk space that some appends take, in the log and in the data files.
 type sum struct{ log, files Amount }
 
 func (s sum) all() Amount { return s.log.Plus(s.files) }
 
+// mark records the running total just before a log entry with appends.
 type mark struct {
 	index  uint64
 	before sum // the total before that entry
 }
 
-// Total returns what all appends since the node's start take.
+// Total returns the disk space of all appends since the node's start.
 func (l *Ledger) Total() Amount { return l.total.all() }
 
 // Applied adds the appends of a log entry.
@@ -95,8 +96,8 @@ func (l *Ledger) after(index uint64) int {
 	return at
 }
 
-// Report records the room that a member had when it had applied an index. missing is how much less
-// space its files took then than the leader's take now.
+// Report records the space for appends (room) that a member had when it had applied an index. missing
+// is the present size of the leader's data files minus the size that the member's had then.
 func (l *Ledger) Report(member, index uint64, room, missing Amount) {
 	then := l.total
 	if at := l.after(index); at < len(l.marks) {

@@ -10,9 +10,9 @@
 //	Poll, Piece, Writes ...    the files' tails
 //	Install, Installed
 //
-// Neither side sends or writes anything itself. A pull asks for ranges of many files, and as many
-// pulls are in flight as the window allows, so the time depends on the bytes and not on the number of
-// files or on the distance.
+// Neither side sends or writes anything itself. A pull is a request for ranges of many files, and a
+// piece is its response. Several pulls are in flight at once (window.go), so the time depends on the
+// bytes and not on the number of files or on the latency.
 //
 // The member takes part in Raft as usual meanwhile, and restarts from its data directory once the
 // snapshot is installed. Until then the downloaded bytes are only staged (wal.Store.StageFile): a restart

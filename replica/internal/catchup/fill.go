@@ -9,6 +9,10 @@ import (
 	"dlm/wal"
 )
 
+// This file has the second phase of a download. Once the snapshot has arrived, the member finds the
+// bytes that its data files lack, fetches and verifies them, and stages them: they are written to the
+// files, but do not count until the snapshot is installed.
+
 // The approximate limits of what Writes returns at once, so that other work gets its turn on the disk.
 const (
 	writeBytes = 4 << 20
@@ -43,16 +47,18 @@ func (d *Download) Compare(now time.Duration, own *core.Core) bool {
 	return contradicted == nil
 }
 
-// AllowRemoval decides whether the files that the snapshot has deleted may go before the download is
-// verified. An unconfirmed snapshot may be of another history, in which their IDs meant other files.
-// So it removes them only if the disk is full, or an earlier download did not fit.
+// AllowRemoval decides whether the member may remove the data files that the snapshot no longer lists,
+// before the download is verified. If no majority has confirmed the snapshot, it may come from a
+// diverged history, in which the same IDs meant other files. Removal is then allowed only if the disk
+// is full, or an earlier download did not fit.
 func (d *Download) AllowRemoval(diskFull bool) bool {
 	d.keptDeleted = !d.confirmed() && !diskFull && !d.lacksSpace
 	return !d.keptDeleted
 }
 
-// Load repeats Compare, because the member's table may have advanced, and finds the missing bytes. All
-// appends applied to that table must have reached their files. room is what the disk has left.
+// Load determines which bytes of the data files are missing, and starts to fetch them. It first
+// compares the snapshot with the member's lock table again, because that may have advanced. All appends
+// applied to that table must have reached their files. room is what the disk has left.
 func (d *Download) Load(now time.Duration, own *core.Core, room capacity.Amount) {
 	if !d.Compare(now, own) {
 		return
@@ -82,8 +88,8 @@ func (d *Download) Load(now time.Duration, own *core.Core, room capacity.Amount)
 	d.phase, d.table = filling, nil
 }
 
-// otherHistory returns the cause if the snapshot cannot follow from the member's own table. Unless a
-// majority has confirmed the snapshot, it may be the source's table that is wrong.
+// otherHistory returns whose fault it is when the snapshot cannot follow from the member's own table.
+// Unless a majority has confirmed the snapshot, it may be the source's table that is wrong.
 func (d *Download) otherHistory() Cause {
 	if !d.confirmed() {
 		return Undecided
@@ -111,8 +117,9 @@ func (d *Download) reject(now time.Duration, file string, cause Cause) {
 	d.avoidUntil[offer{d.source, d.unverified}] = now + min(max(minAvoidance, 10*wasted), maxAvoidance)
 }
 
-// rejectUnfinished rejects a source that stops before the end of a second pass, if there is one. The
-// next attempt would fetch the same bytes again.
+// rejectUnfinished is called when the source has sent too few bytes. It rejects the source if a file is
+// being fetched again in full after a checksum mismatch (the second pass; see transfer). Otherwise the
+// next attempt would fetch the same bytes from the same source.
 func (d *Download) rejectUnfinished(now time.Duration) {
 	for _, a := range d.added {
 		if t := d.transfers[a.File]; t.secondPass && !t.complete() {
@@ -187,8 +194,8 @@ func (d *Download) take(now time.Duration, writes []Write, t *transfer, data []b
 // nextHasArrived reports whether the oldest pull has been answered.
 func (d *Download) nextHasArrived() bool { return len(d.pulls) > 0 && d.pulls[0].piece != nil }
 
-// Written reports that the result of Writes is staged. If only its beginning is, the caller passes
-// that, and then calls Postpone or Overtaken.
+// Written reports that the writes which Writes returned are staged. If only the first few are, the
+// caller passes those, and then calls Postpone or Overtaken.
 func (d *Download) Written(writes []Write) {
 	for _, w := range writes {
 		d.have[w.File] = w.after

@@ -42,8 +42,9 @@ func (c *Contradiction) Error() string {
 	return fmt.Sprintf("the cluster has another history of file %q than this server", c.File)
 }
 
-// ownPart returns what the member's own table has of a file in a later snapshot. It returns false if
-// no sequence of appends leads from one to the other.
+// ownPart takes a file of the downloaded snapshot, and returns the length and checksum that it has in
+// the member's own, older lock table. It returns false if appends cannot have turned the member's
+// version into the snapshot's.
 func ownPart(own *core.Core, want core.FileRecord) (prefix, bool) {
 	if want.ID >= own.NextFileID() {
 		return prefix{}, true
@@ -67,8 +68,8 @@ func (p *prefix) extend(data []byte) {
 
 // staged describes the bytes that downloads have added to a file.
 type staged struct {
-	own prefix // the file without them, according to the member's table
-	end prefix // own, extended over them
+	own prefix // the file without those bytes, according to the member's table
+	end prefix // the file including them
 }
 
 // transfer verifies one file while its bytes arrive in order.
@@ -82,10 +83,10 @@ type staged struct {
 //	matches          differ from ours       the histories differ
 //	matches          equal ours             the file is right; an earlier source was bad
 type transfer struct {
-	want       core.FileRecord
-	own        prefix
-	got        prefix
-	fromStart  bool // the first pass begins at offset 0
+	want       core.FileRecord // the file according to the downloaded snapshot
+	own        prefix          // the file according to the member's lock table
+	got        prefix          // the bytes that have been checksummed so far
+	fromStart  bool            // the first pass begins at offset 0
 	secondPass bool
 	differs    bool // the second pass has found that the file's first bytes differ from the member's
 }

@@ -2,6 +2,9 @@ package catchup
 
 import "time"
 
+// This file is the congestion control of a snapshot download. A pull requests bytes from another member
+// (the source), a piece is the response, and the window limits the bytes in flight.
+
 // Bounds of the window, in bytes. The largest allows about 900 Mbit/s at a round trip of 150 ms.
 const (
 	minWindow   = 64 << 10
@@ -9,18 +12,19 @@ const (
 	maxWindow   = 16 << 20
 )
 
-// firstPiece measures the round trip, so it fits into what TCP sends on a new connection at once.
+// firstPiece is the size of the first piece. That piece measures the round trip, so it fits into what
+// TCP sends on a new connection at once.
 const firstPiece = 12 << 10
 
 // maxQueueing is how long a piece may wait behind others. It is long enough that TCP always has
-// bytes to send, and short enough that a thin link does not look like a silent source.
+// bytes to send, and short enough that a slow link does not look like a silent source.
 const maxQueueing = 500 * time.Millisecond
 
-// Timeout is how long a source may be silent at least before a pull is sent again, or another
-// source is tried.
+// Timeout is the least time that a source must be silent before a pull is sent again, or another source
+// is tried.
 const Timeout = time.Second
 
-// maxTimeout is that time on the slowest link.
+// maxTimeout is the most that this time grows to on a slow link.
 const maxTimeout = 3 * time.Second
 
 // window decides how many bytes may be requested and not yet written. It doubles with each round
@@ -43,7 +47,8 @@ func (w *window) answered(bytes uint64, took time.Duration) {
 	}
 }
 
-// piece returns how many bytes one pull asks for. Several fit, so that the link is never idle.
+// piece returns how many bytes one pull asks for. Several pulls fit into the window, so that the link
+// is never idle.
 func (w *window) piece() uint64 { return min(w.bytes/4, PieceBytes) }
 
 // timeout returns how long the source may be silent.

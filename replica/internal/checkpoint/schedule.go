@@ -1,7 +1,7 @@
 // Package checkpoint decides when a cluster's leader logs a checkpoint (Batch.mark). At that entry
 // all members take a snapshot and compare its hash (package divergence). The snapshot's last part is
-// written only after that, so a member that has diverged keeps its previous snapshot, and recovers
-// from it on restart.
+// written only after the comparison, so a member that has diverged keeps its previous snapshot, and
+// recovers from it on restart.
 package checkpoint
 
 import "time"
@@ -9,12 +9,14 @@ import "time"
 // downloadLife is how long a download is assumed to go on after the leader has named its source.
 const downloadLife = 2 * time.Second
 
-// A checkpoint for deleted files makes a download start over. So while a member is catching up, the
-// time between such checkpoints doubles, until the download fits between two of them.
+// Deleting data files causes a checkpoint, because only a snapshot frees their space. But a new
+// snapshot makes a member that is downloading the previous one start over. So while a member is
+// catching up, the time between such checkpoints doubles, until the download fits between two of them.
 const (
 	// DeletionPause is the least time between a snapshot and one that only removes deleted files.
 	DeletionPause = 10 * time.Second
-	// maxDoublings allows for more than an hour, when the periodic comparison interrupts anyway.
+	// maxDoublings lets that time grow to over an hour. By then the periodic checkpoint interrupts the
+	// download anyway.
 	maxDoublings = 9
 	// restartTime is how long a member may need after its download, to restart and fetch the log.
 	restartTime = 30 * time.Second
@@ -30,7 +32,7 @@ type Schedule struct {
 	wanted        bool          // a checkpoint is needed although no snapshot is due
 	wantedAt      time.Duration // when wanted was last set
 	downloadUntil time.Duration // until when a member may be downloading a snapshot
-	behindUntil   time.Duration // the same, including members whose disks are full
+	behindUntil   time.Duration // like downloadUntil, but also for members with full disks
 	deletedFiles  uint64        // Core.DeletedFiles at the last checkpoint in this run
 	interruptions uint          // checkpoints after deletions since a member has been catching up
 }
@@ -94,7 +96,7 @@ func (s *Schedule) catchingUp(now time.Duration) bool {
 func (s *Schedule) Last() (at time.Duration, deletedFiles uint64) { return s.appliedAt, s.deletedFiles }
 
 // MemberBehind records that a member needs a snapshot. If its disk is full, the download may never
-// end, so it postpones only early checkpoints.
+// end, so only the optional checkpoints (Log.Early) wait for it.
 func (s *Schedule) MemberBehind(now time.Duration, full bool) {
 	s.behindUntil = now + downloadLife
 	if !full {
@@ -105,8 +107,8 @@ func (s *Schedule) MemberBehind(now time.Duration, full bool) {
 // Downloading reports whether a member may be downloading a snapshot.
 func (s *Schedule) Downloading(now time.Duration) bool { return now < s.downloadUntil }
 
-// Want asks for a checkpoint, because no member has a snapshot to offer. It does nothing until the
-// previous request has had twice the time that a snapshot takes.
+// Want asks for a checkpoint, because no member has a snapshot to offer. It is ignored within
+// wantEvery, or twice snapshotTime, of the previous request.
 func (s *Schedule) Want(now, snapshotTime time.Duration) {
 	if now >= s.wantedAt+max(s.wantEvery, 2*snapshotTime) {
 		s.wanted, s.wantedAt = true, now

@@ -1,14 +1,15 @@
 // Package commitprobe carries the probes by which a leader that cannot commit learns whether another
 // member could. placement.Monitor chooses their routes, and judges those that return.
 //
-// A probe imitates the first append of a candidate to a witness, which would complete its quorum:
+// The candidate is a possible successor, and the witness is a third voter that would complete the
+// candidate's quorum. A probe imitates the candidate's first append to the witness:
 //
 //	leader --> candidate ==> witness --> candidate --> leader        ==> is padded like an entry
 //
 // If the leader has already transferred leadership without success, the probe also carries the end of
-// the candidate's log. A witness with a newer log would win the election instead. It then pads its own
-// hop, and sends a second copy by way of the leader. A member forwards a probe only if it could write
-// an entry.
+// the candidate's log. A witness with a newer log would win the election instead. Such a witness pads
+// the probe on its way back to the candidate, and sends a second copy by way of the leader. A member
+// forwards a probe only if it could write an entry.
 package commitprobe
 
 import (
@@ -35,7 +36,8 @@ type Relay struct {
 	Send func(to uint64, bulk bool, p *dlmv1.PeerProbe)
 }
 
-// Launch sends a probe from the leader, which has applied the given index.
+// Launch sends a probe from the leader, which has applied the given index. repeated says that an
+// earlier transfer of leadership has not helped.
 func (r *Relay) Launch(route placement.Route, applied uint64, repeated bool) {
 	hops := []uint64{route.Candidate, route.Witness, route.Candidate, r.Self}
 	r.Send(route.Candidate, false, &dlmv1.PeerProbe{Applied: applied, Route: hops, Repeated: repeated})
@@ -69,14 +71,16 @@ func (r *Relay) Receive(now time.Duration, p *dlmv1.PeerProbe, canWrite bool) {
 }
 
 // forwardAsWinner forwards a probe from a witness that would win the election instead of the candidate.
-// Its messages imitate its first appends as leader. Larger ones could prevent a move that would help.
+// Its messages imitate its first appends as leader. They are no larger than those, or a lost probe
+// could prevent a transfer of leadership that would help.
 func (r *Relay) forwardAsWinner(now time.Duration, p *dlmv1.PeerProbe) {
 	candidate, leader := p.Route[p.Hops], p.Route[len(p.Route)-1]
 	undelivered := min(r.Monitor.Undelivered(now), paddingBytes)
 	p.Padding = make([]byte, max(undelivered, r.bytesMissingFrom(p.GetCandidateLast())))
 	r.Send(candidate, true, p)
 
-	// The leader may complete the quorum too. This copy comes back, and then follows the original.
+	// The present leader could also complete the winner's quorum, so test that path too. This copy goes
+	// to the leader, returns here, and then follows the original's route.
 	p.Padding = make([]byte, undelivered)
 	p.Route = slices.Insert(p.Route, int(p.Hops), leader, r.Self)
 	r.Send(leader, true, p)

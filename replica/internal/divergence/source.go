@@ -13,7 +13,7 @@ import (
 // Query describes a member that needs a snapshot, and the cluster as Raft's leader sees it.
 type Query struct {
 	Behind   uint64   // the member that needs the snapshot
-	MinIndex uint64   // the oldest snapshot that the leader's log continues
+	MinIndex uint64   // lowest snapshot index from which the leader's log can continue
 	Current  []uint64 // the followers that respond and have caught up, sorted
 	Conf     *raftpb.ConfState
 	Reported map[uint64]*dlmv1.PeerDigest // the hash in each follower's latest report
@@ -91,8 +91,8 @@ func (t *Tracker) othersLeaving(q Query) bool {
 	return own != nil && len(members) == 0
 }
 
-// newestDigest returns a member's current hash. After a restart it has none, whatever it reported
-// before, and withholds its snapshot.
+// newestDigest returns a member's current hash. A member that has restarted has none, whatever it
+// reported before, and refuses to send its snapshot.
 func (t *Tracker) newestDigest(q Query, id uint64) *dlmv1.PeerDigest {
 	if id == t.self {
 		return t.own.newest()

@@ -32,14 +32,15 @@ var ErrDiverged = errors.New("replica: this server's lock table has diverged fro
 type Tracker struct {
 	self   uint64
 	own    history
-	heard  map[uint64]history // reported to this member as the leader
-	agreed history
+	heard  map[uint64]history // by member: the hashes reported to this leader
+	agreed history            // the hashes that a majority has
 
 	agreedLen int // the most hashes in agreed
 }
 
-// New returns the tracker of member self. If checkpoints come up to frequency times as often as usual,
-// it keeps that many times more agreed hashes, so that a member that lags still compares its own.
+// New returns the tracker of member self. frequency is how many times more often than usual the members
+// may take snapshots. The tracker keeps that many times more of the majority's hashes, so that a
+// lagging member still finds the one to compare with its own.
 func New(self uint64, frequency int) *Tracker {
 	return &Tracker{self: self, heard: map[uint64]history{}, agreedLen: frequency * historyLen}
 }
@@ -112,7 +113,8 @@ func (t *Tracker) Disputed(conf *raftpb.ConfState) map[uint64]bool {
 	return members
 }
 
-// Own returns this member's newest hash for a report. Without one, it names only the format.
+// Own returns this member's newest hash for a report. If there is none, the result has only the hash
+// format.
 func (t *Tracker) Own() *dlmv1.PeerDigest {
 	if own := t.own.newest(); own != nil {
 		return own

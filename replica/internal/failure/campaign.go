@@ -5,8 +5,10 @@ import (
 	"time"
 )
 
-// A second election follows when votes are split, or when a campaign begins while the votes of another
-// one are in flight. Three rules prevent both:
+// This file schedules campaigns so that one failure costs one election. A second election is needed
+// when votes are split, or when a campaign begins while the votes of another one are in flight. Three
+// rules prevent both. In them, a rival is another member that campaigns, and a member's turn is the
+// time at which it may campaign.
 //
 //  1. The voters campaign in turns, a round trip apart.
 //  2. A member that grants a pre-vote or a vote waits for that election's result. So does a
@@ -15,8 +17,9 @@ import (
 //     votes only once its rival has answered, because the rival may already have a quorum of pre-votes.
 //
 // A member waits for another, or prevails over it, once per term. Otherwise a member that can
-// send but not receive would keep all others from campaigning. One that crashes in each of its
-// elections returns with a new term, so a candidate that has lost twice extends no running wait.
+// send but not receive would keep all others from campaigning. A candidate that crashes in each of its
+// elections returns with a new term each time. So once a candidate has lost twice, supporting it no
+// longer extends a wait that is in progress.
 //
 // The wait of rule 2 allows for the disks' sync times. Those may be outdated, because nothing is
 // written without a leader. So it is cut short once the voters report that their logs are idle.
@@ -47,7 +50,7 @@ type vacancy struct {
 	yieldUntil time.Duration // see LetOthersWin
 	votes      int           // the elections in which it has voted
 
-	hadTurn   bool
+	hadTurn   bool           // it has had a turn during this vacancy
 	openUntil time.Duration  // its pre-vote requests count as in flight until then
 	withdrawn bool           // it has yielded to a rival since its last turn
 	settled   []leadership   // the rivals that it has yielded to or prevailed over, by term
@@ -118,7 +121,8 @@ func (d *Detector) Campaigned(now time.Duration) {
 }
 
 // Prevails reports whether to ignore the pre-vote request of a rival whose log is as long as this
-// member's. The rival is about to receive this member's request, and will yield.
+// member's. The rival, which has the higher ID, is about to receive this member's request, and will
+// yield.
 func (d *Detector) Prevails(now time.Duration, rival, term uint64) bool {
 	v := &d.vacancy
 	campaigning := d.leader == 0 && now < v.openUntil && !v.withdrawn
@@ -163,7 +167,8 @@ func (d *Detector) GrantedPreVote(now time.Duration, rival, term uint64) {
 // Withdrawn reports whether to ignore the pre-votes that this member is granted.
 func (d *Detector) Withdrawn() bool { return d.vacancy.withdrawn }
 
-// RejectedPreVote records that a rival is behind this member, which need not wait for it any longer.
+// RejectedPreVote records that this member has rejected a rival whose log is behind. That rival cannot
+// win, so this member need not wait for its first turn.
 func (d *Detector) RejectedPreVote(now time.Duration) {
 	if v := &d.vacancy; !v.hadTurn && v.former != 0 {
 		v.campaignAt = min(v.campaignAt, now)
@@ -177,7 +182,8 @@ func (d *Detector) Voted(now time.Duration, candidate uint64) {
 	d.vacancy.votesFor[candidate]++
 }
 
-// awaitCandidate calls await, but does not extend a running wait for a candidate that keeps losing.
+// awaitCandidate postpones this member's campaigns until the candidate's election must have ended. It
+// does not extend a wait in progress for a candidate that keeps losing.
 func (d *Detector) awaitCandidate(now time.Duration, candidate uint64) {
 	v := &d.vacancy
 	keepsFailing := candidate != d.self && v.votesFor[candidate] >= maxSupport
@@ -236,7 +242,7 @@ func (d *Detector) patience(sync time.Duration) time.Duration {
 	return min(result, maxPatience) + time.Duration(d.rank())*d.turn()
 }
 
-// settle reports whether this is the first contest with a rival for a term.
+// settle records a contest with a rival for a term, and reports whether it is the first.
 func (v *vacancy) settle(rival, term uint64) bool {
 	if slices.Contains(v.settled, leadership{rival, term}) {
 		return false

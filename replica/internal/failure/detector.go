@@ -12,7 +12,8 @@
 // soon follows the leader again.
 //
 // timing.go has the measurements and the timeouts that follow from them, and campaign.go the rules
-// by which one failure costs one election. starvation.go tells starvation from overload.
+// by which one failure costs one election. starvation.go decides whether a slow server is overloaded by
+// its clients, or starved of CPU time by other processes.
 package failure
 
 import (
@@ -23,8 +24,8 @@ import (
 // ElectionTicks is the shortest election timeout, in ticks of replica.Config.Tick.
 const ElectionTicks = 10
 
-// maxLate is how long heartbeats from a leader that has exited count as late. One after that shows
-// that the leader is alive.
+// For maxLate after a leader was reported to have exited, its heartbeats are assumed to have been
+// delayed in transit. A heartbeat after that shows that the leader is alive.
 const maxLate = 250 * time.Millisecond
 
 // Detector is one member's knowledge of the health of the others. It is not safe for concurrent
@@ -39,10 +40,10 @@ type Detector struct {
 
 	leader uint64        // according to Raft; 0 = none
 	silent int           // ticks since the leader's last message
-	delay  time.Duration // see Delayed; a maximum that decays
+	delay  time.Duration // recent wait for a processor (see Delayed); a decaying maximum
 
-	exited   leadership    // the last one whose process was seen to exit, or to step down
-	exitedAt time.Duration // when it was
+	exited   leadership    // the last leader that was seen to exit or step down
+	exitedAt time.Duration // when that was seen
 	vacancy  vacancy       // valid while leader is 0
 	abstains time.Duration // this member does not campaign until then
 
@@ -114,8 +115,9 @@ func (d *Detector) LeaderChanged(now time.Duration, leader uint64) {
 }
 
 // Lost records that a member's process has exited in the given term. It returns true if that member
-// is the leader; the caller must then make Raft forget it. A leader that has stepped down is reported
-// in the same way, and the message that shows this then proves that its process runs.
+// is the leader; the caller must then make Raft forget it. The caller also uses Lost for a leader that
+// has stepped down. That member does not stay marked as exited, because the caller next passes its
+// message to Heard.
 func (d *Detector) Lost(now time.Duration, id, term uint64) (leader bool) {
 	d.peer(id).lost = true
 	if id != d.leader {

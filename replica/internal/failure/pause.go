@@ -6,9 +6,10 @@ import "time"
 // as the pause. A member that has failed meanwhile therefore looks healthy for another timeout.
 
 const (
-	// longPause is the shortest pause that outdates what the detector knows.
+	// longPause is the shortest pause after which the detector's knowledge counts as outdated.
 	longPause = time.Second
-	// maxOutdated limits the effect of a series of pauses, which never ends in a starved process.
+	// maxOutdated limits how long it counts as outdated, because the pauses never end in a process that
+	// is starved of CPU time.
 	maxOutdated = 5 * time.Second
 )
 
@@ -19,7 +20,8 @@ type pauses struct {
 	lastTick  uint64        // the value of ticks when the last one ended
 }
 
-// TickDelayed records how late the next tick is. The farthest voter or learner determines the timeout.
+// TickDelayed records how late the next tick is. A series of pauses ends after one election timeout
+// without a pause, where the timeout is that of the most distant voter or learner.
 func (d *Detector) TickDelayed(now, by time.Duration, learners []uint64) {
 	p := &d.pauses
 	switch {

@@ -15,15 +15,16 @@ const (
 	// A server also counts as starved if it recently had no delay while it used usageDrop times as much
 	// CPU time as it does now.
 	usageDrop = 3
-	// promptDelay is the longest delay of a prompt server.
+	// promptDelay is the longest wait for a processor that still counts as no delay.
 	promptDelay = 20 * time.Millisecond
-	// limitPeriod is how long a CPU limit stops a server for the work that it did just before.
+	// limitPeriod is the period of a cgroup's CPU limit. A server that has used up its quota is stopped
+	// for up to this long, so the work that explains a wait may precede it by that much.
 	limitPeriod = 100 * time.Millisecond
 )
 
 // Usage follows a process's CPU clock. The zero value has no readings, and is not starved.
 type Usage struct {
-	readings []reading // the first one is the latest that is at least usageWindow old
+	readings []reading // oldest first; they reach back just over usageWindow
 	prompt   samples   // CPU time per second, in recent windows without a delay
 	promptAt time.Duration
 
@@ -39,8 +40,8 @@ type Usage struct {
 
 type reading struct{ at, used time.Duration }
 
-// Record takes a reading of the CPU clock, and how long work has lately waited for a processor. A
-// running process takes a reading at least once per interval.
+// Record takes the CPU time used so far, and how long work has lately waited for a processor (delay). A
+// running process calls it at least once per interval, so a longer gap means that it was stopped.
 func (u *Usage) Record(now, interval, used, delay time.Duration) {
 	if len(u.readings) > 0 {
 		u.recordStop(now, now-u.readings[len(u.readings)-1].at-interval)

@@ -49,7 +49,8 @@ const (
 )
 
 // New returns the queue of a member that has loaded a snapshot. Its first job checks that snapshot's
-// files. removedAt is wal.Recovered.RemovedAt, and observe, if not nil, is told of each repair.
+// files. removedAt is the log index up to which deleted files may already be gone
+// (wal.Recovered.RemovedAt). observe, if not nil, is told of each repair.
 func New(c *core.Core, removedAt uint64, observe func(repair.Outcome)) *Queue {
 	f := &Queue{}
 	f.writes.init()
@@ -94,7 +95,7 @@ func (f *Queue) Discard(segments []string) (waiting bool) {
 	return len(f.obsolete) > 0
 }
 
-// TakeDiscarded returns the segments that await deletion, and leaves it to the caller.
+// TakeDiscarded returns the segments that await deletion, which the caller must then delete itself.
 func (f *Queue) TakeDiscarded() (segments []string) {
 	segments, f.obsolete = f.obsolete, nil
 	return segments

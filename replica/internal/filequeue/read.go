@@ -19,8 +19,9 @@ func (r *Read) Run(s *wal.Store) (err error) {
 	return err
 }
 
-// completeRead reports whether the answer is final, or else starts a repair. Corruption that cannot be
-// repaired fails this read, but does not stop the node: the log and all other files are still intact.
+// completeRead reports whether a read's answer is ready to send. If the read has met corruption, it
+// starts a repair instead, after which the read runs again. Corruption that cannot be repaired fails
+// this read, but does not stop the node: the log and all other files are still intact.
 func (f *Queue) completeRead(r *Read) bool {
 	if r.reader.Fault() != nil {
 		r.Answer.Data = nil

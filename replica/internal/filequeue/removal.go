@@ -22,7 +22,7 @@ type removalState struct {
 // Removing reports whether a removal is queued or running.
 func (f *Queue) Removing() bool { return f.removal.running }
 
-// RemovedAt returns the highest index that a removal was based on.
+// RemovedAt returns the highest log index whose deleted files have been removed ahead of a snapshot.
 func (f *Queue) RemovedAt() uint64 { return f.removal.index }
 
 // CanRemove reports whether a new removal would find files that the lock table has deleted.
@@ -46,12 +46,13 @@ func (f *Queue) RemoveDeleted(index uint64, table *core.Core, keep func(live map
 	f.removal.next, f.removal.running = j, true
 }
 
-// Removal removes deleted files that the durable snapshot may still list.
+// Removal removes deleted files that the durable snapshot may still list: all files whose ID is below
+// limit and not in live. The log has deleted them by the given index.
 type Removal struct {
 	index, limit uint64
 	live         map[uint64]bool
-	covers       uint64 // the number of deleted files; 0 if some of them have to stay
-	full         bool   // not even the removal had space
+	covers       uint64 // Core.DeletedFiles at the index; 0 if some deleted files must stay
+	full         bool   // the disk was too full even for the removal
 }
 
 // Run removes the files.

@@ -8,7 +8,9 @@ import (
 	"dlm/replica/internal/repair"
 )
 
-// Repair starts to replace the corrupt blocks that a reader has found; see repair.Repairer.Begin.
+// Repair starts to replace the corrupt blocks that a reader has found, with another member's copy. It
+// calls resume when the repair has ended, or at the time until, if that is earlier and not 0. It
+// returns false if the reader has waited for a repair of the same blocks before.
 func (f *Queue) Repair(reader *repair.Reader, file core.FileRecord, until time.Duration, resume func()) bool {
 	return f.repairs.Begin(reader, file, until, resume)
 }

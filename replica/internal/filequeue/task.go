@@ -26,7 +26,8 @@ type Job interface {
 // SnapshotJob writes a part of a snapshot.
 type SnapshotJob interface {
 	Job
-	// LastWrite returns the serial number of the last append that must be written first; 0 = none.
+	// LastWrite returns the serial number (Backlog.Newest) of the last append that must reach its data
+	// file before this part is written; 0 = none.
 	LastWrite() uint64
 }
 
@@ -90,7 +91,8 @@ func (t *Task) Run(s *wal.Store) Result {
 }
 
 // fileCheck verifies the data files that the snapshot refers to, before any other job uses them. It
-// also removes those that the snapshot has deleted, which a crash or a download may have left.
+// also removes the files that were deleted before the snapshot, which a crash or a download may have
+// left.
 type fileCheck struct {
 	files      []core.FileRecord
 	nextFileID uint64

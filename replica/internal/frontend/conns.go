@@ -20,13 +20,14 @@ const readOverhead = 128
 type conn struct {
 	id        uint64
 	unary     bool
-	principal string // "" = unauthenticated
-	key       core.KeyState
-	origin    Origin
-	frames    []Outgoing // ready to be sent
+	principal string        // "" = unauthenticated
+	key       core.KeyState // whether its JWT is verified
+	origin    Origin        // set if the server itself has made the call
+	frames    []Outgoing    // ready to be sent
 
 	// Flow control of reads: response bytes that may not have been sent yet, bytes that the host is
-	// reading from files, and the reads that wait for the window to open.
+	// reading from files, and the parked reads, which wait until those bytes are below
+	// Config.ReadWindow.
 	unsent, reading int
 	parked          []readRequest
 	resumed         bool // parked has an entry in readQueue.ready
@@ -49,11 +50,11 @@ type connTable struct {
 	mute    bool              // drop responses and notices to streams
 	counts  Answers
 	rates   rateLimiter
-	denials []Denial // for the next Denials
-	tokens  tokenRefusals
+	denials []Denial      // for the next Denials
+	tokens  tokenRefusals // refusals of JWTs
 
 	readBytes uint64   // total of all responses to reads, with readOverhead
-	awaits    []uint64 // for the next Drain
+	awaits    []uint64 // connections that the next Drain asks the host to call Taken for
 }
 
 func (t *connTable) init() {

@@ -8,7 +8,7 @@ import (
 // defaultReadBytes is the length of a file read that specifies none.
 const defaultReadBytes = 64 << 10
 
-// FileRead is a read of a data file's bytes. The host puts them into Answer.
+// FileRead is a read of a data file's bytes. The node (Host) puts them into Answer.
 type FileRead struct {
 	Answer        *dlmv1.ReadAnswer
 	Record        core.FileRecord

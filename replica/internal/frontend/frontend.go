@@ -28,7 +28,8 @@ type Host interface {
 	// Admit returns why a new, valid request cannot be logged now, or REASON_OK.
 	Admit(r *dlmv1.Request) (reason dlmv1.Reason, detail string)
 
-	// BulkWindow returns how many bytes of large requests in flight keep further ones waiting.
+	// BulkWindow returns how many bytes of large requests may be in flight before further ones must
+	// wait.
 	BulkWindow() int
 
 	// WriteVersion returns the version of the batches that the leader writes.
@@ -37,7 +38,7 @@ type Host interface {
 	Applied() uint64
 	// Stamp returns the current cluster time.
 	Stamp() uint64
-	// Date returns the wall clock as a batch would have it.
+	// Date returns the wall clock time that a new batch would record, or 0 if it is unknown.
 	Date() (unixMillis uint64)
 	// Members returns the leader's view of the members.
 	Members() []*dlmv1.MemberInfo
@@ -96,8 +97,8 @@ func (p Proposal) HasBulk() bool {
 	return len(p.requests) > 0 && p.requests[len(p.requests)-1].isBulk()
 }
 
-// OrphanedBytes returns the size of the batch's requests whose connections have all ended. An Abandon
-// has no connection, but does not count, because a successor would repeat it.
+// OrphanedBytes returns the size of the batch's requests whose connections have all ended. It omits
+// Abandon requests, which never have a connection, because the next leader would log them again.
 func (f *Frontend) OrphanedBytes(p Proposal) (bytes int) {
 	isLive := func(conn uint64) bool { return f.conns.live[conn] != nil }
 	for _, r := range p.requests {

@@ -7,8 +7,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// lateAfter is the delay from which renewals count as late. Each new session would add to it, until
-// holders lose their locks.
+// lateAfter is the delay (see SetDelay) from which the leader refuses new sessions. Each one would
+// delay the renewals further, until holders lose their locks.
 const lateAfter = 500 * time.Millisecond
 
 // SetDelay records how long requests wait before they reach Receive.

@@ -6,7 +6,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// seqID is the identity of a request that has a sequence.
+// seqID identifies a request by its session and sequence number.
 type seqID struct{ session, sequence uint64 }
 
 // queuedTable maps each acquire in a lock's queue to the connections that sent it. There may be

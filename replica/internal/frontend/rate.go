@@ -38,23 +38,26 @@ func (r *rateLimiter) allow(principal string, limit uint64, now time.Duration) b
 	return true
 }
 
-// Origin describes a call or stream that the server makes itself, to serve a request from outside. No
-// field of the protocol sets it, so a client cannot claim it. The zero value is a client's own call.
+// Origin describes a call or stream that the server makes itself, to serve a client's request in
+// another protocol, such as HTTP. No field of the protocol sets it, so a client cannot claim it. The
+// zero value is a client's own call.
 type Origin struct {
-	// Charge is shared by all calls for one outside request, of which only one counts for the quota.
+	// Charge is shared by all calls that serve one such request, so that only one of them counts
+	// against the quota.
 	Charge *Charge
 	// Bookkeeping marks a read whose result the client does not see. It needs no permission and no
 	// quota.
 	Bookkeeping bool
-	// Abandons marks a stream of the HTTP layer, which abandons the acquires of clients that have gone.
+	// Abandons marks a stream of the HTTP layer. It may send Abandon requests, which cancel the
+	// acquires of clients that have disconnected.
 	Abandons bool
 }
 
-// Charge records whether an outside request has counted for its principal's quota. Only the node
-// reads and writes it.
+// Charge records whether a request that is served by several internal calls has been counted against
+// its principal's quota. Only the node reads and writes it.
 type Charge struct {
 	paid    bool
-	acquire acceptedAcquire // see credential.go
+	acquire acceptedAcquire // the request's acquire, if it has an expiring JWT (credential.go)
 }
 
 // SetOrigin sets the origin of a connection. Call it before its first Receive.

@@ -2,12 +2,14 @@ package frontend
 
 import dlmv1 "dlm/api/dlm/v1"
 
-// The leader rejects two kinds of request for good without logging them: one that needs a newer batch
-// version, and one of a client that may not operate (operator.go). A deposed leader must not do that: the
-// upgrade may be complete or a rule be set, and its successor may have logged the request. So such a
-// rejection waits like a read, until a quorum has confirmed that this member still leads.
+// The leader rejects two kinds of request permanently, without logging them: one that needs a newer
+// batch version, and one whose client lacks the operate permission (operator.go). A deposed leader must
+// not do that: its successor may have logged the request, after the cluster was upgraded or the
+// permission was granted. So such a rejection waits like a read, until a quorum has confirmed that this
+// member still leads.
 
-// queueRejection takes a request that this leader would reject now.
+// queueRejection puts a request that this leader would reject into the queue of reads, where it waits
+// for that confirmation.
 func (f *Frontend) queueRejection(id uint64, r *dlmv1.Request) {
 	q, memory := &f.reads, r.Footprint()
 	if q.count >= f.cfg.MaxPending || !f.hasMemoryForRead(memory) {
@@ -19,8 +21,8 @@ func (f *Frontend) queueRejection(id uint64, r *dlmv1.Request) {
 	q.memory += memory
 }
 
-// reject answers a request from queueRejection. If the cause has gone meanwhile, another copy may be in
-// the log, and the client has to retry.
+// reject answers a request from queueRejection. If the cause has gone meanwhile, another copy of the
+// request may be in the log, so the client has to retry.
 func (f *Frontend) reject(id uint64, r *dlmv1.Request) {
 	if why := f.whyMayNotSend(f.conns.principal(id), r); why != "" {
 		f.conns.answer(id, f.core.Deny(r, why))

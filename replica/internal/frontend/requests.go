@@ -11,6 +11,10 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
+// This file takes a client's request from its arrival to its batch: it answers duplicates, refuses what
+// cannot be logged, and queues the rest. A window here is the limit on the bytes of large requests in
+// flight (Host.BulkWindow).
+
 // identity is what makes two copies of a request the same request.
 type identity struct {
 	session, sequence uint64
@@ -81,11 +85,11 @@ type requestTable struct {
 	// appendBytes is the approximate size of the pending appends, and newFiles how many of them may
 	// create a file.
 	appendBytes, newFiles int
-	// smallMemory and bulkMemory are the footprints of the requests that wait or are logged.
+	// smallMemory and bulkMemory are the bytes of memory of the requests that wait or are logged.
 	smallMemory, bulkMemory int
 }
 
-// memoryOf returns the sum to which a request's footprint belongs.
+// memoryOf returns the counter that includes a request's memory.
 func (t *requestTable) memoryOf(p *pending) *int {
 	if p.isBulk() {
 		return &t.bulkMemory
@@ -180,8 +184,8 @@ func (t *requestTable) ready(now, delay time.Duration, window int) bool {
 	return ok && now >= since+delay
 }
 
-// bulkMayStart reports whether the window lets another large request be logged. The last one may
-// exceed it.
+// bulkMayStart reports whether the window lets another large request be logged. That request may take
+// the total beyond the window.
 func (t *requestTable) bulkMayStart(window int) bool {
 	return window != NoBulk && t.bulkInFlight < max(window, 1)
 }
@@ -359,10 +363,10 @@ func (f *Frontend) known(key identity, r *dlmv1.Request) bool {
 }
 
 // Abandon reports that a unary call has ended before its caller learned the outcome of its acquire
-// with cancel_with_call. Unless another caller was told, it queues a request that cancels the
-// acquire. If it returns false, that is not certain yet: call it again after the next batch. Only
-// the call that submitted the acquire can abandon it. A duplicate may come from another client, or
-// from a proxy whose first copy was granted and answered.
+// with cancel_with_call. It then queues a request that cancels the acquire, unless another call may
+// have learned the outcome. A result of false means that it cannot decide yet: call it again after the
+// next batch. Only the call that submitted the acquire can abandon it. A duplicate may come from
+// another client, or from a proxy whose first copy was granted and answered.
 func (f *Frontend) Abandon(now time.Duration, id uint64) (decided bool) {
 	c := f.conns.live[id]
 	if reason, _ := f.host.Closed(); c == nil || !f.conns.ownsAcquire(c) || reason != dlmv1.Reason_REASON_OK {
@@ -400,9 +404,9 @@ func (f *Frontend) abandoning(r *dlmv1.Request) bool {
 	return len(f.requests.keyed) > 0 && f.requests.find(abandonID(r.GetSession(), r.GetSequence())) != nil
 }
 
-// Lead abandons the acquires with cancel_with_call that earlier leaders have left in the queues.
-// The host calls it before it accepts any request, so that no client is told of a grant that is
-// about to be released.
+// Lead is called on a new leader. It abandons the acquires with cancel_with_call that earlier leaders
+// have left in the queues. The host calls it before it accepts any request, so that no client is told
+// of a grant that is about to be released.
 func (f *Frontend) Lead(now time.Duration) {
 	for _, r := range f.core.Abandons() {
 		f.logAbandon(now, r)

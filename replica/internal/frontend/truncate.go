@@ -11,12 +11,12 @@ import (
 // maxAnswerBytes limits a response, leaving space for its frame in the message.
 const maxAnswerBytes = dlmv1.MaxMessageBytes - 64<<10
 
-// truncate shortens a response to limit bytes. The recorded one may be larger: a revoke lists every
-// shared holder with its reason, and responses repeat keys and texts from the request.
+// truncate shortens a response to limit bytes. The lock table's response may be larger: a revoke lists
+// every shared holder with its reason, and responses repeat the request's key and strings.
 //
-// A renewal's response that omits losses must not extend the lease, or the client could believe for
-// ever in a hold that it has lost. So it carries no deadline: the client acknowledges the losses
-// that it got, and renews again.
+// A renewal's response that omits some of the session's lost holds (Losses) must not extend the lease,
+// or the client could believe for ever in a hold that it has lost. So it carries no deadline: the
+// client acknowledges the losses that it got, and renews again.
 func truncate(a *dlmv1.Answer, limit int) *dlmv1.Answer {
 	if a.SizeVT() <= limit {
 		return a

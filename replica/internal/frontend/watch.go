@@ -25,7 +25,7 @@ type watches struct {
 	byLock    map[string]*watchers
 	byPrefix  watchers
 	count     int
-	memory    int // of their reads
+	memory    int // the bytes that the waiting watches take
 }
 
 // change records that a lock changed at a log index.

@@ -88,8 +88,9 @@ func (h *Handover) Timer(now time.Duration, trying bool) (at time.Duration, ok b
 	return h.closeAt, h.Parting()
 }
 
-// LeadershipEnded asks for a hangup, whether or not there was a handover. But clients that know the
-// successor first get a moment to switch by themselves, and then it returns true.
+// LeadershipEnded arranges for the client connections to be closed (TakeHangup), whether or not there
+// was a handover. If the clients know the successor, they first get a moment to switch by themselves.
+// It returns true in that case.
 func (h *Handover) LeadershipEnded(now time.Duration, clients int) (parting bool) {
 	if !h.clientsTold || clients == 0 {
 		h.hangup = true
@@ -118,7 +119,7 @@ func (h *Handover) TakeHangup() bool {
 	return hangup
 }
 
-// Succession is the successor's side. The zero value was never named.
+// Succession is the successor's side. The zero value means that no leader has named this member.
 type Succession struct {
 	predecessor uint64
 	expiresAt   time.Duration

@@ -155,7 +155,8 @@ func (v *View) countHealthyStaying() (count int) {
 	return count
 }
 
-// withAwayHealthy returns the view as it will be if the members in Away return.
+// withAwayHealthy returns the view as it will be if the members that only just fell silent (View.Away)
+// return.
 func (v *View) withAwayHealthy() *View {
 	o := *v
 	o.Healthy = maps.Clone(v.Healthy)

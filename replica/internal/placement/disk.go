@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// This file compares the members' disks, and chooses the best successor for a leader.
+
 // Disk is the condition of a member's disk.
 type Disk struct {
 	// Level is 0 with enough free space, and higher the more kinds of request are refused.
@@ -60,7 +62,8 @@ func (l *Latency) Usual() time.Duration {
 // on all members. The leader must learn of that before it concludes that only its own disk is stalled.
 const LongWrite = 100 * time.Millisecond
 
-// Current returns Usual, unless a long write is pending or has just ended.
+// Current returns the usual duration of a write, or that of a long write which is running or has just
+// ended. pending is how long the running write has taken so far.
 func (l *Latency) Current(now, pending time.Duration) time.Duration {
 	if l.count > 0 && now < l.doneAt+persistence {
 		pending = max(pending, l.latest[(l.count-1)%len(l.latest)])
@@ -79,11 +82,11 @@ type Peer struct {
 	// RoundTrip is the time from the leader to the member and back. 0 = unknown.
 	RoundTrip time.Duration
 	Wait      time.Duration // how long work waits for a processor there
-	Cooldown  time.Duration // what Monitor.Cooldown returns on that member
+	Cooldown  time.Duration // how much longer it asks leaders not to move leadership
 }
 
-// majority returns the voters other than the leader that match, if they are a quorum
-// without it, and otherwise nil. Only then does another leader help: if every quorum includes a
+// majority returns the voters that satisfy a condition, excluding the leader. It returns nil unless
+// they are a quorum without the leader. Only then does another leader help: if every quorum includes a
 // bad disk, commits wait for one whoever leads.
 func (v *View) majority(match func(id uint64, p Peer) bool) []uint64 {
 	matching := func(voters []uint64) []uint64 {

@@ -6,20 +6,20 @@ import (
 )
 
 const (
-	// The leader's disk must be worse than the others' for the time persistence before leadership
-	// moves. A slow disk must also finish persistentWrites writes meanwhile, because old measurements
-	// say nothing about an idle disk.
+	// persistence is how long the leader's disk must be worse than the others' before leadership moves.
+	// A slow disk must also finish persistentWrites writes meanwhile, because old measurements say
+	// nothing about an idle disk.
 	persistence      = 3 * time.Second
 	persistentWrites = 5
 	// writeWaits is how often a write may wait for a processor, on its way to the disk and back.
 	writeWaits = 4
-	// After a move away from a slow disk or from starvation, no leader makes another during a cooldown.
-	// The cooldown doubles with each of a member's moves, in case the leader's own work is what slows
-	// disks down.
+	// After leadership has moved because of a slow disk or a lack of CPU time, no leader moves it for
+	// those reasons during a cooldown. The cooldown doubles with each of a member's moves, in case the
+	// leader's own work is what slows disks down.
 	minCooldown = 30 * time.Second
 	maxCooldown = 8 * time.Minute
-	// Grace is how long a voter may be out of service before a spare takes its vote. It outlasts
-	// the restart of a process, and can be short because a demoted member loses nothing.
+	// Grace is how long a voter may be out of service before a learner (a spare) takes its vote. It
+	// outlasts the restart of a process, and can be short because a demoted member loses nothing.
 	Grace = 15 * time.Second
 	// steadyAfter is how long a learner must be healthy before it takes a vote from a healthy spare.
 	steadyAfter = 10 * time.Second
@@ -38,7 +38,7 @@ const (
 	Slow    Reason = "slow"    // writes take much longer than on other members
 	Blocked Reason = "blocked" // entries reach no quorum, not even the successor
 	Starved Reason = "starved" // other processes take the leader's CPU time
-	Spare   Reason = "spare"   // the leader is to give its vote back
+	Spare   Reason = "spare"   // the leader stood in for a voter that has recovered
 )
 
 // Move is a decision to transfer leadership. To is 0 if leadership stays.
@@ -57,18 +57,19 @@ type Monitor struct {
 	worse    streak
 	starving starvation
 
-	halvings  int           // how often thinLink has been halved
+	halvings  int           // how often the assumed bandwidth (thinLink) has been halved
 	blockedAt time.Duration // when thinLink was last halved
 
-	blockedIn, blockedAfter uint64 // the term and the applied index of the last move as Blocked
-	blockedBytes            int    // Log.Bytes at that move
+	// These describe this member's last transfer of leadership for the reason Blocked.
+	blockedIn, blockedAfter uint64 // its term and applied index
+	blockedBytes            int    // Log.Bytes at that time
 
 	cooldown    time.Duration // the length of the last cooldown
 	cooldownEnd time.Duration
 	movedIn     uint64 // the term in which that cooldown began
 }
 
-// Service is a member's record under one leader.
+// Service is how long a member has been in or out of service, as one leader has observed it.
 type Service struct {
 	Healthy time.Duration // how long it has been healthy
 	Out     time.Duration // how long it has been silent, or behind without making progress

@@ -28,7 +28,7 @@ type View struct {
 	SilentTicks      map[uint64]uint64 // ticks since each member's last message, or Unheard
 	Away             map[uint64]bool   // unhealthy members that were heard recently and may return
 	Service          map[uint64]Service
-	Members          []Member          // the logged table, in the order of seniority
+	Members          []Member          // the member table; earlier entries are preferred as voters
 	Joining          []uint64          // servers that have asked to join
 	Leaving          map[uint64]bool   // members that an operator has asked to remove
 	Replaced         map[uint64]uint64 // member that lost its data directory -> its replacement
@@ -74,13 +74,14 @@ func (v *View) Replacements() map[uint64]uint64 {
 				if id == v.Self || v.Peers[id].Responds {
 					return false // it has its directory: two servers were given one address by mistake
 				}
-				// Under another name it is another machine, and this one may return at a new address.
+				// If the names differ, another machine has taken the address, and this member may still
+				// return at a new one.
 				return earlier.Name == later.Name || v.Service[id].Out >= lostAfter
 			}
 			switch e, l := earlier.ID, later.ID; {
 			case lost(e):
 				replaced[e] = l
-			case lost(l) && !v.CatchingUp[l] && v.Healthy[e]: // its request to join outlived its directory
+			case lost(l) && !v.CatchingUp[l] && v.Healthy[e]: // l lost its directory after asking to join
 				replaced[l] = e
 			}
 		}

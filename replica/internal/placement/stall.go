@@ -18,12 +18,13 @@ const (
 	// others before it probes. TCP retransmits a lost packet twice within the latter.
 	minStall   = 500 * time.Millisecond
 	probeEvery = time.Second
-	// thinLink is the bandwidth, in bytes per second, at which large entries are given time to
-	// arrive. A successor's links may be as thin, so each recent move of this member halves it.
+	// thinLink is the lowest bandwidth, in bytes per second, that the leader allows for when it waits
+	// for large entries to arrive. A successor's links may be equally slow, so the value is halved each
+	// time that this member has recently given up leadership as Blocked.
 	thinLink    = 256 << 10
 	maxHalvings = 4
-	// minOrphaned is how long Log.Orphaned must last before it counts. That is usually longer than a
-	// client's change of route, during which the client is disconnected too.
+	// minOrphaned is how long Log.Orphaned must last before it counts. A client that only switches
+	// connections is disconnected too, but usually for less than that.
 	minOrphaned = time.Second
 )
 
@@ -45,19 +46,21 @@ type Log struct {
 	Orphaned bool
 }
 
-// NeedsEntry reports whether the leader should log an empty batch to try the other disks. A write
-// without entries has no counterpart on the followers, so their acknowledgements cannot show
-// whether its stall is the only one.
+// NeedsEntry reports whether the leader should log an empty batch to test the followers' disks. A write
+// without entries has no counterpart on the followers, so their acknowledgements cannot show whether
+// its stall is the only one.
 func (l Log) NeedsEntry(now time.Duration) bool {
 	return l.Busy && l.Applied == l.Last && now-l.Begun >= max(LongWrite, slowFactor*l.Latency.Usual())
 }
 
 // writing reports whether the latest write began less than minStall ago. An entry can wait for two such
-// writes in a row. The disk is then slow but not stalled, so the cooldown applies. Busy does not
-// matter, because a tick can come between the end of a write and the application of its entries.
+// writes in a row. The disk is then slow but not stalled, which Monitor.outclassed handles, at a
+// limited rate. Busy does not matter, because a tick can come between the end of a write and the
+// application of its entries.
 func (l Log) writing(now time.Duration) bool { return now-l.Begun < minStall }
 
-// Route is the way of a probe: from the leader to a candidate, to a witness, and back the same way.
+// Route is the path of a probe: from the leader to a possible successor (the candidate), on to another
+// voter (the witness), and back the same way.
 type Route struct{ Candidate, Witness uint64 }
 
 // stall is a period in which the leader has work to do, and applies no entry.
@@ -83,7 +86,8 @@ func (s *stall) count(tick time.Duration, log Log) {
 	}
 }
 
-// Probes returns the probes that are due. The caller labels them with log.Applied.
+// Probes returns the probes that are due. The caller puts log.Applied into each, and passes that to
+// Returned.
 func (m *Monitor) Probes(v *View, log Log) (due []Route) {
 	s := &m.stall
 	farthest := time.Duration(0)
@@ -105,14 +109,17 @@ func (m *Monitor) Probes(v *View, log Log) (due []Route) {
 	return due
 }
 
-// MovedInVain reports whether this member gave up leadership as Blocked in an earlier term, and leads
-// again. Only then must a probe also show that the election's winner could commit.
+// MovedInVain reports whether this member gave up leadership in an earlier term because its entries
+// reached no quorum (Blocked), and leads again. Only then must a probe also show that the winner of the
+// next election could commit.
 //
-// Entries that were applied meanwhile may only have been small enough for a path that drops large packets.
-// So they count only if the stalled requests are orphaned, so that nobody will repeat them.
+// Entries that were applied since then do not prove that the move helped: they may only have been small
+// enough for a path that drops large packets. They make the result false only if the clients of the
+// stalled requests have disconnected, so that nobody will repeat those.
 //
-// The result is false after a cooldown, because a probe only approximates the winner's appends. It is
-// also false with more than three voters, because a member that is on no probe's route may win.
+// The result is false from minCooldown after the move, because a probe only approximates the winner's
+// appends. It is also false with more than three voters, because a member that is on no probe's route
+// may win.
 func (m *Monitor) MovedInVain(now time.Duration, v *View) bool {
 	if now >= m.blockedAt+minCooldown || len(v.Voters) > 3 || len(v.Outgoing) > 0 {
 		return false
@@ -124,8 +131,8 @@ func (m *Monitor) MovedInVain(now time.Duration, v *View) bool {
 }
 
 // Undelivered returns how many bytes this member could not replicate when it gave up leadership as
-// Blocked, or 0 after a cooldown. Clients repeat those requests, so it would have to replicate as much
-// if it led again.
+// Blocked, or 0 if that was more than minCooldown ago. Clients repeat those requests, so it would have
+// to replicate as much if it led again.
 func (m *Monitor) Undelivered(now time.Duration) (bytes int) {
 	if now >= m.blockedAt+minCooldown {
 		return 0
@@ -136,7 +143,8 @@ func (m *Monitor) Undelivered(now time.Duration) (bytes int) {
 // HasMoved reports whether this member has given up leadership as Blocked in the current term.
 func (m *Monitor) HasMoved() bool { return m.blockedIn == m.term }
 
-// Returned records that a probe with the given label has come back.
+// Returned records that a probe has come back. applied is the leader's applied index when it sent the
+// probe.
 func (m *Monitor) Returned(applied uint64, r Route) {
 	if s := &m.stall; applied == s.applied && s.probedAt != 0 {
 		s.returned = append(s.returned, r)

@@ -2,11 +2,14 @@ package placement
 
 import "time"
 
+// A leader is starved if other processes take its CPU time. This file decides when it transfers
+// leadership for that reason.
+
 const (
 	// starvedDelay is the least wait for a processor for which a starved leader transfers leadership.
 	starvedDelay = 100 * time.Millisecond
-	// starvedGap is the longest interruption of one period of starvation. The delay is only sampled,
-	// and some samples fall within a time slice.
+	// starvedGap is the longest interruption that does not end a period of starvation. The delay is
+	// only sampled, and a sample that falls within the process's time slice shows none.
 	starvedGap = time.Second
 )
 
@@ -17,7 +20,7 @@ type starvation struct {
 }
 
 // starved moves leadership if other processes have kept the leader waiting for a while, and a quorum
-// of the others is clearly more prompt.
+// of the others has clearly shorter delays.
 func (m *Monitor) starved(now time.Duration, v *View, log Log) Move {
 	prompt := v.majority(func(id uint64, p Peer) bool {
 		return v.Healthy[id] && slower(log.Starved, max(p.Wait, p.Disk.Sync, 1))

@@ -62,8 +62,9 @@ func (v *View) rankCandidates() []uint64 {
 }
 
 // senioritySwap returns a learner and a voter that should trade roles, so that a member that has
-// recovered gets its vote back from the spare. They are the most senior learner that is steadily
-// healthy, and the most junior voter, provided that the voter joined later.
+// recovered gets its vote back from the member that stood in for it. Seniority is the order of
+// View.Members, which is roughly the order of joining. The two are the most senior learner that is
+// steadily healthy, and the most junior voter, provided that the voter joined later.
 //
 // Both are 0 if there is no such pair, while a voter is unhealthy, or while another change is due.
 func (v *View) senioritySwap() (seniorLearner, juniorVoter uint64) {

@@ -19,7 +19,8 @@ func (f *Fault) is(other *Fault) bool {
 	return other != nil && f.File == other.File && f.Offset == other.Offset
 }
 
-// unrepaired replaces the store's advice to rejoin, which helps only if another member has the blocks.
+// unrepaired returns the error for a fault whose repair has failed. The reason for that failure
+// replaces the store's advice to rejoin the cluster, which helps only if another member has the blocks.
 func (f *Fault) unrepaired(verdict string) error {
 	err := *f.Err
 	err.Advice = verdict + "; see docs/recovery.md"
@@ -45,8 +46,8 @@ func (r *Reader) Detail() string {
 	return r.fault.unrepaired(r.verdict).Error()
 }
 
-// Read is wal.Store.ReadFile, except that corruption is no error. It returns the bytes before the
-// first corrupt block, and records the fault.
+// Read reads and verifies up to n bytes of a data file. Corruption is not an error: Read returns the
+// bytes before the first corrupt block, and records the fault.
 func (r *Reader) Read(s *wal.Store, f wal.FileSums, offset, n uint64) ([]byte, error) {
 	data, err := s.ReadFile(f.ID, f.Length, f.TailCRC, offset, n)
 	if damageIn(err) == nil {

@@ -21,7 +21,8 @@ import (
 
 const (
 	askEvery = 500 * time.Millisecond
-	// refusals is how often a member must refuse. The first time it may not have the bytes yet.
+	// refusals is how often a member must answer that it has no copy before it is no longer asked. The
+	// first time it may not have the bytes yet.
 	refusals = 2
 	// patience is how long members may take to respond.
 	patience = 4 * time.Second
@@ -71,9 +72,9 @@ type waiter struct {
 	resume func()
 }
 
-// Begin starts to repair the reader's fault in file, or joins a repair of it. It calls resume when
-// that has ended, or at until if that is earlier and not 0. It returns false if this reader has
-// waited for the same blocks before.
+// Begin starts to repair the reader's fault in file, or joins a repair of it. It calls resume when the
+// repair has ended, or at the deadline until, if that comes first (0 = no deadline). It returns false
+// if this reader has waited for the same blocks before.
 func (r *Repairer) Begin(reader *Reader, file core.FileRecord, until time.Duration, resume func()) bool {
 	fault := reader.fault
 	if fault.is(reader.tried) {
@@ -144,7 +145,8 @@ func (x *repair) verdict(members, silent int) string {
 	return fmt.Sprintf("no member that responded has an intact copy (%d of %d did not respond)", silent, members)
 }
 
-// pull names the shortest file that has the blocks, so that a member that lags can serve them too.
+// pull returns the request for the corrupt blocks. It gives the end of those blocks as the file's
+// length, so that a lagging member, whose file is shorter, can serve them too.
 func (x *repair) pull() *dlmv1.PeerPull {
 	p := &dlmv1.PeerPull{File: x.file.ID, Offset: x.fault.Offset, Length: x.fault.Offset + x.fault.Bytes}
 	if p.Length == x.file.Length {

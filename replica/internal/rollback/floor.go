@@ -3,13 +3,14 @@
 // cluster treats every restart as a possible rollback.
 //
 // Committed entries can only be lost in an election in which a member with an older copy votes. So if
-// any of a leader's votes, including its own, came from a restarted member, the leader moves the token
-// counter up to the wall clock. A member counts as restarted until it has applied a batch of a running
-// leader. That leader has raised the counter, if it had to, with its first batch.
+// any of a leader's votes, including its own, came from a restarted member, the leader raises the token
+// counter to a floor that it derives from the wall clock. A member counts as restarted until it has
+// applied a batch of a running leader. That leader has raised the counter, if it had to, with its first
+// batch.
 //
-// The time is the latest that a majority of the voters has reached, so a minority of wrong clocks
-// has no effect. If the clocks that came with the votes disagree, that time depends on those of the
-// other voters. The leader then waits for them, for at most MaxWait.
+// The leader uses the latest time that a majority of the voters has reached, so a minority of wrong
+// clocks has no effect. If the clocks that came with the votes disagree, that time depends on those of
+// the other voters. The leader then waits for them, for at most MaxWait.
 package rollback
 
 import (
@@ -24,8 +25,8 @@ const (
 	MaxWait = 2 * time.Second
 	// sameMillis is the largest difference at which two clocks agree.
 	sameMillis = 1000
-	// maxLeadMillis is how far tokens follow a clock that no majority confirms. It covers a clock that
-	// is set to any time zone.
+	// maxLeadMillis is how far the floor may go beyond the time that a majority has reached, to follow
+	// a clock that is ahead. It covers a clock that is set to any time zone.
 	maxLeadMillis = 24 * 3600 * 1000
 )
 
@@ -56,8 +57,8 @@ func (e *Election) Add(term uint64, v Vote) {
 // Floor returns the lowest token that the winner may grant, or 0 if the counter can just continue.
 // voters is the number of the cluster's voters, and lastToken the counter.
 //
-// If the floor is not certain, more clocks could change it. It is then the safer guess, the later
-// one: a counter that is ahead for a while repeats a token only after another rollback.
+// If the floor is not certain, more clocks could change it. Floor then returns the higher guess, which
+// is safer: a counter that is ahead for a while repeats a token only after another rollback.
 func (e *Election) Floor(voters int, lastToken uint64) (floor uint64, certain bool) {
 	var clocks []uint64
 	restarted := false

@@ -66,8 +66,9 @@ type exclusion struct {
 // NewGuard returns the guard of a node that has just started.
 func NewGuard(cfg Config, host Host) *Guard { return &Guard{cfg: cfg, host: host} }
 
-// Applied is called for each applied batch. A batch recovered from the node's own disk proves
-// nothing about the current leader, even if it has that leader's term.
+// Applied is called for each applied batch. The node stops counting as restarted once it has applied a
+// new batch of the current leader. A batch recovered from the node's own disk proves nothing about the
+// current leader, even if it has that leader's term.
 func (g *Guard) Applied(e *raftpb.Entry) {
 	if !g.current && e.GetIndex() > g.cfg.Recovered {
 		st := g.host.Raft()
@@ -102,8 +103,8 @@ func (g *Guard) MayStep(m *raftpb.Message, h *dlmv1.PeerHistory) bool {
 	return true
 }
 
-// mayStepAck is MayStep for a response to an append. It excludes a sender that is ahead of the
-// leader.
+// mayStepAck reports whether a response to an append may be passed to Raft. It excludes a sender that
+// is ahead of the leader.
 func (g *Guard) mayStepAck(m *raftpb.Message, h *dlmv1.PeerHistory) bool {
 	if m.GetTerm() != g.leaderTerm() {
 		return true // Raft does not count it
@@ -149,7 +150,8 @@ func (g *Guard) noteClock(m *raftpb.Message, h *dlmv1.PeerHistory) {
 	}
 }
 
-// Lead begins to choose a new leader's token floor from its voters' clocks.
+// Lead begins to choose a new leader's token floor, the lowest fencing token that it may grant, from
+// its voters' wall clocks (floor.go).
 func (g *Guard) Lead(now time.Duration, term uint64) {
 	g.excluded = map[uint64]exclusion{}
 	if g.cfg.WallMillis == nil {

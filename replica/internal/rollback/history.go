@@ -68,9 +68,10 @@ func (g *Guard) lacksBatch(h *dlmv1.PeerHistory) bool {
 	return ok && stamp != h.GetStamp()
 }
 
-// behindVoter is lacksBatch for a candidate, whose snapshot would overwrite the voter's history. A
-// compacted entry cannot be compared, but the token counter never falls within one history, and
-// jumps to the wall clock after a rollback.
+// behindVoter reports whether this candidate lacks a batch that a voter has applied. If it won, its
+// snapshot would overwrite the voter's history. A compacted entry cannot be compared, but the token
+// counter never falls within one history, and jumps ahead after a rollback. So a voter with a higher
+// counter at no later index has another history.
 func (g *Guard) behindVoter(h *dlmv1.PeerHistory) bool {
 	table := g.cfg.Core
 	counterFell := h.GetIndex() <= table.Index() && h.GetLastToken() > table.LastToken()

@@ -69,7 +69,8 @@ type Tracker struct {
 	preparing    bool  // a SegmentJob is queued or running
 	noSegment    bool  // the last SegmentJob did not fit, or it waits for a snapshot
 
-	// canCut says that the log has a closed segment, and nextCut which snapshot would free it.
+	// canCut says that the log has a closed segment. A snapshot at index nextCut or later would free
+	// it.
 	canCut  bool
 	nextCut uint64
 }
@@ -128,8 +129,8 @@ func (s *Tracker) above(reserve capacity.Amount) capacity.Amount {
 // rest is for appends that a follower gets although it has no room.
 const reservedInodes = 32
 
-// Owed returns what the disk has to take before the log can be compacted: the applied appends, and
-// the next snapshot beside the last one.
+// Owed returns the space that must still be written before the log can be compacted: the applied
+// appends, and the next snapshot beside the last one.
 func (s *Tracker) Owed(d Demand) capacity.Amount {
 	return s.unwritten().Plus(capacity.Amount{Bytes: 2 * d.SnapshotBytes})
 }
@@ -225,12 +226,14 @@ func (s *Tracker) segmentAwaitsSnapshot(d Demand) bool {
 	return usesReserve && s.canCut && s.logFree >= 2*int64(s.cfg.LogReserveBytes)
 }
 
-// RecordLog records the result of wal.Store.Room.
+// RecordLog records how many bytes the log can take without a new segment, and whether its next segment
+// is preallocated.
 func (s *Tracker) RecordLog(free int64, segmentReady bool) {
 	s.logFree, s.segmentReady = free, segmentReady
 }
 
-// RecordCut records the result of wal.Store.NextCut.
+// RecordCut records the lowest index at which a snapshot would free a log segment. ok is false if the
+// log has no closed segment.
 func (s *Tracker) RecordCut(index uint64, ok bool) { s.nextCut, s.canCut = index, ok }
 
 // WantsCut reports whether space is short, and a snapshot at the applied index would drop a log

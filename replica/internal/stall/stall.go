@@ -34,7 +34,8 @@ func (t *Timer) Stalled(now time.Duration) time.Duration {
 	return now - t.since
 }
 
-// StalledBehind is Stalled for a leader that can add no entry until a write ends.
+// StalledBehind returns the time without progress, or 0 below After, for a leader that can add no entry
+// until a running log write ends. That write counts like a pending entry.
 func (t *Timer) StalledBehind(now, writeBegan time.Duration) time.Duration {
 	write := Timer{pending: true, since: max(t.since, writeBegan)}
 	return max(t.Stalled(now), write.Stalled(now))
