@@ -18,7 +18,8 @@ const maxDiscardStep = 2 << 20
 // rename, retire removes the file at once and returns "".
 func (s *Store) retire(name string) (retired string, err error) { return s.retireAs(name, name) }
 
-// retireAs is retire with the temporary name that belongs to another name.
+// retireAs renames an obsolete file to the given name plus the temporary suffix, and returns the
+// result. If the disk is too full for that, it removes the file and returns "".
 func (s *Store) retireAs(name, as string) (retired string, err error) {
 	err = s.fs.Rename(name, as+temporary)
 	if errors.Is(err, vfs.ErrNoSpace) {
@@ -57,7 +58,7 @@ func shrink(fsys vfs.FS, name string) (err error) {
 		return err
 	}
 	part := roundUp(max(size/16, 16<<10))
-	if size > maxDiscardStep { // each step may send the disk a command to discard, which the log waits behind
+	if size > maxDiscardStep { // each step may cause a TRIM command, which delays the log's writes
 		part = maxDiscardStep
 	}
 	for size -= part; size > 0; size -= part {

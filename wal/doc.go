@@ -102,10 +102,11 @@
 // filerecovery.go).
 //
 // There is one exception to the detection of corruption: if the very last batch is synced and later
-// corrupted, it looks like a torn write. Any later frame closes that window: another batch, an
-// empty batch (a lazy sync marker), or Seal. Recovery writes such a frame after its copy. Only the
-// last frame's header and payload are unprotected. Changes to end markers, seals and padding are
-// harmless, and Open rejects every other change.
+// corrupted, it looks like a torn write. Any later frame removes that ambiguity: another batch, an
+// empty batch that is written only for this purpose (a sync marker), or the frame with which Seal
+// records a graceful shutdown. Recovery writes such a frame after its copy. Only the last frame's
+// header and payload are unprotected. Changes to end markers, seals and padding are harmless, and Open
+// rejects every other change.
 //
 // A vote cannot wait for a later frame, because a member that forgot its vote could vote for
 // another candidate in the same term. Adding a marker to the same write would not help: a power
@@ -120,8 +121,7 @@
 // 512 bytes, so a write could corrupt durable data in the same sector. Version 1 files are read but
 // never written. Open copies the last segment, as it always does, and the others are removed once a
 // snapshot covers them. A data file gets a new sidecar before the first write to it, or before its
-// last sector is repaired. Snapshots use version 1 while the cluster has one member, and version 2
-// otherwise.
+// last sector is repaired. Snapshots are also written in version 2, and read in both versions.
 //
 // # A full disk
 //
@@ -143,9 +143,9 @@
 //
 // Open removes temporary files before it copies the last segment, so the preallocated segment
 // provides the space for recovery. If that segment was used up, Open makes a copy just large enough
-// for the frames, or for the last one. Data files and new segments leave the space for that
-// (headroom.go). So Open fails with ErrFull only if another program has filled the disk, or if the
-// last batch was larger than a quarter of a segment.
+// for the frames, or for the last one. Data files and new segments leave enough space for that copy:
+// the headroom (headroom.go). So Open fails with ErrFull only if another program has filled the disk,
+// or if the last batch was larger than a quarter of a segment.
 //
 // On a disk that lacks this headroom, new segments are shorter, down to a quarter of their size. So
 // the log goes on in the space of the segments that it drops. Data files may use the headroom while a

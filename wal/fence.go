@@ -11,7 +11,8 @@ import (
 	"dlm/wal/vfs"
 )
 
-// FenceName is the file whose presence marks a directory as fenced. Its text is for operators:
+// FenceName is the file whose presence marks a directory as fenced, so that no server votes or serves
+// from it. Its text is for operators:
 //
 //	dlm fence 1
 //	REASON

@@ -10,18 +10,20 @@ import (
 // Data files and new segments leave some of the disk free, so that the store can always be opened
 // again. Open needs one inode, and the space for a copy of the log's last frame (copyLastFrame).
 //
-// If the disk lacks that headroom, the log gives it up instead of stopping: its next segment is
-// shorter. A segment that is already preallocated counts as headroom, because Open removes it.
+// That free space is the headroom. If a full-size segment would not leave it, the log does not stop,
+// but makes its next segment shorter. A segment that is already preallocated counts as headroom,
+// because Open removes it.
 
 const (
-	// recoverySlack is what repeated recoveries need besides the last frame: a header, a sync marker
-	// and an end marker for each of three small segments.
+	// recoverySlack is what repeated recoveries need besides the last frame: one sector each for the
+	// header, the empty frame after the copy, and the end marker, in each of three small segments.
 	recoverySlack = 10 * sectorSize
 	// fileHeadroomInodes is how many inodes new data files leave, for segments and snapshots.
 	fileHeadroomInodes = 8
 	// segmentHeadroomInodes is how many inodes a new segment leaves, for a snapshot and a recovery.
 	segmentHeadroomInodes = 2
-	// slotBytes is how much a sidecar can grow when its file is synced.
+	// slotBytes is how much a data file's checksum file (sidecar.go) can grow when the data file is
+	// synced.
 	slotBytes = 6 * sectorSize
 )
 
@@ -78,8 +80,8 @@ func freeBytes(fsys vfs.FS, dir string) (int64, error) {
 	return int64(min(free, 1<<60)), err
 }
 
-// nextSegmentSize is fitSegment for the next segment, given how many of its bytes are already
-// allocated.
+// nextSegmentSize returns the size for the next segment that the free space allows, or 0 if none fits.
+// allocated is how many of its bytes are already allocated.
 func (s *Store) nextSegmentSize(allocated int64) (int64, error) {
 	free, err := freeBytes(s.fs, s.dir)
 	return fitSegment(s.segmentBytes, free+allocated-int64(s.expected.Load()), s.activeBytes.Load()), err
@@ -130,7 +132,7 @@ func (s *Store) borrowHeadroom(bytes uint64) bool {
 func (s *Store) restoreHeadroom(next *nextSegment, minSize int64) (int64, error) {
 	next.taken.Store(true)
 	if s.short.reserved() > 0 {
-		return next.size, nil // the last reserve file is the headroom
+		return next.size, nil // a remaining reserve file (short.go) serves as the headroom
 	}
 	free, err := s.fs.Free(s.dir)
 	if err != nil {

@@ -45,7 +45,7 @@ type SegmentFile struct {
 	// First is the lowest index in the segment, and Last is the index of the entry that was written
 	// last. Both are 0 if there are no entries.
 	First, Last uint64
-	Sealed      bool
+	Sealed      bool // its last frame records a graceful shutdown
 	// TornBytes is the length of the torn write after the last valid frame.
 	TornBytes int64
 	Err       error // why the segment is corrupt or unreadable
@@ -111,8 +111,8 @@ func (r *recovery) requireSnapshot() error {
 	return nil
 }
 
-// findWholeChain is findChain, but drops a partial chain after an error. Each segment is then
-// inspected on its own, and none is mistaken for a leftover.
+// findWholeChain selects the chain of segments that make up the log. After an error it selects none.
+// Each segment is then inspected on its own, and none is mistaken for a leftover.
 func (r *recovery) findWholeChain() error {
 	err := r.findChain()
 	if err != nil {

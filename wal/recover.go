@@ -119,7 +119,8 @@ func (r *recovery) readSnapshot() error {
 
 // findChain selects the segments that make up the log. It starts at the last segment and follows
 // each header to its predecessor, first-1, until a segment is missing. The snapshot must cover
-// everything before the chain. (first is the segment's number, or the lowest one that a copy replaces.)
+// everything before the chain. The header field "first" is the segment's own number, unless an earlier
+// recovery made the segment as a copy. It is then the lowest number that the copy replaces.
 func (r *recovery) findChain() error {
 	if len(r.list.segments) == 0 {
 		return &DamageError{
@@ -285,8 +286,8 @@ func (r *recovery) reconcile() error {
 	return nil
 }
 
-// removeTemporaries frees disk space for the copy. Recovery ignores temporary files, so the removals
-// need not be durable.
+// removeTemporaries frees disk space for the copy of the last segment (recover_copy.go). Recovery
+// ignores temporary files, so the removals need not be durable.
 func (r *recovery) removeTemporaries() error {
 	for _, name := range r.list.temporaries {
 		if err := r.fs.Remove(path.Join(r.dir, name)); err != nil {

@@ -41,7 +41,8 @@ func (r *recovery) copyLastSegment() (activeSegment, error) {
 	if err != nil {
 		return activeSegment{}, err
 	}
-	// The old segment is removed next, and the headroom must be free after that.
+	// The old segment is removed next, and the space for the next recovery (headroom.go) must be free
+	// after that.
 	if size := fitSegment(r.opt.SegmentBytes, free+old.size, 0); size > 0 {
 		active, err := r.copyFrames(header, old.sector(), size, 0)
 		if !errors.Is(err, ErrFull) {
@@ -51,7 +52,9 @@ func (r *recovery) copyLastSegment() (activeSegment, error) {
 	return r.copyFrames(header, old.sector(), 0, 0)
 }
 
-// copyToShortSegment leaves just enough room for the batches that arrive before a spare is ready.
+// copyToShortSegment copies the last segment's frames to a small segment, which keeps the next recovery
+// quick (short.go). It leaves just enough room for the batches that arrive before the next segment is
+// prepared.
 func (r *recovery) copyToShortSegment(header segmentHeader) (activeSegment, error) {
 	if err := r.short.probe(); err != nil {
 		return activeSegment{}, err
@@ -59,8 +62,8 @@ func (r *recovery) copyToShortSegment(header segmentHeader) (activeSegment, erro
 	return r.copyFrames(header, header.sector(), 0, roundUp(r.opt.ShortBytes/4))
 }
 
-// copyInPlaceOfLeftovers is copyLastSegment, but first frees the space of the files that an interrupted
-// recovery has left.
+// copyInPlaceOfLeftovers removes the files that an interrupted recovery has left, and then tries again
+// to copy the last segment.
 func (r *recovery) copyInPlaceOfLeftovers() (activeSegment, error) {
 	err := r.fs.SyncDir(r.dir)
 	if err == nil {
@@ -98,8 +101,8 @@ func (r *recovery) copyLastFrame() (activeSegment, error) {
 }
 
 // copyFrames publishes a zero-filled segment of at least minSize bytes, with the last segment's valid
-// frames from an offset on. It completes the header. It adds room for more frames, but only up to the
-// size of a short segment, or each restart would lengthen the copy.
+// frames from an offset on. It fills in the header's number, version, salt and size. It adds room for
+// more frames, but only up to the size of a short segment, or each restart would lengthen the copy.
 func (r *recovery) copyFrames(header segmentHeader, from, minSize, room int64) (activeSegment, error) {
 	header.number, header.reuses = r.lastSegment().number+1, 0
 	header.version, header.salt = formatSegment.version, saltOf(header.id, header.number)

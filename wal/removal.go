@@ -40,9 +40,9 @@ func (e *earlyRemoval) covers(id uint64) bool {
 }
 
 // RemoveDeleted removes every file whose ID is less than limit and for which live returns false,
-// although the durable snapshot may list it. Those files must have been deleted by the committed log
-// entry index. Later writes to them are skipped, also after a restart, until the snapshot has reached
-// that index. The caller must not serve reads before it has applied that entry.
+// although the durable snapshot may list it. Those files must have been deleted by committed log
+// entries up to the given index. Later writes to them are skipped, also after a restart, until the
+// snapshot has reached that index. The caller must not serve reads before it has applied that entry.
 func (s *Store) RemoveDeleted(index, limit uint64, live func(id uint64) bool) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -71,7 +71,8 @@ func (s *Store) removeDeleted(index, limit uint64, live func(id uint64) bool) er
 	return s.removeFiles(names)
 }
 
-// raiseMarker durably moves the marker to at least index. It may use up one of the deleted files.
+// raiseMarker durably moves the marker to at least index. If there is no marker yet, it renames one of
+// the deleted files to make one.
 func (s *Store) raiseMarker(index uint64, deleted []string) (err error) {
 	e := &s.files.early
 	index = max(index, e.marker)

@@ -27,8 +27,8 @@ const restoreMarker = "restore-unfinished"
 // the restore must then be repeated.
 type Restoration struct{ s *Store }
 
-// BeginRestore creates the marker. The directory must be missing, or contain only files that are
-// named in ignore. Otherwise the error wraps fs.ErrExist.
+// BeginRestore creates the marker. The directory must be missing, or contain only the files that the
+// last arguments name. Otherwise the error wraps fs.ErrExist.
 func BeginRestore(fsys vfs.FS, dir string, ignore ...string) (*Restoration, error) {
 	if err := fsys.MkdirAll(path.Join(dir, filesDir)); err != nil {
 		return nil, err

@@ -8,9 +8,10 @@ import (
 	"strings"
 )
 
-// A dropped segment can become a spare as it is, so that the log writes each sector once instead of
-// filling it with zeros first. Its old frames are then stale: they are invalid under the new salt,
-// with the same certainty as the CRC gives for a torn frame.
+// A segment that compaction has dropped can be reused unchanged as the spare, the file that becomes the
+// next segment (short.go), so that the log writes each sector once instead of filling it with zeros
+// first. Its old frames are then stale: each frame's CRC covers a salt that is unique to its segment,
+// so the old frames fail the check as reliably as torn ones.
 //
 //	rotate            Cut                Recycle         PrepareSegment    rotate
 //	segment-7   -->   used-7.tmp   -->   (kept)    -->   (the spare)  -->  segment-12
@@ -26,8 +27,8 @@ import (
 
 const (
 	usedPrefix = "used-"
-	// maxUsed bounds the space that dropped segments keep. Steady work needs two, and a member that
-	// compacts late a third.
+	// maxUsed bounds the space that dropped segments keep. A steady load needs two of them, and a
+	// member that compacts late needs a third.
 	maxUsed = 3
 )
 
@@ -68,8 +69,8 @@ func (s *Store) Recycle(retired []string) (rest []string, err error) {
 	return rest, nil
 }
 
-// requireAmpleForSpare is requireAmple for a new spare. If space is short, it frees the used files,
-// which may be enough.
+// requireAmpleForSpare returns ErrFull unless the disk would be far from full even with a new spare. If
+// space is short, it first removes the segments that are kept for reuse, which may be enough.
 func (h *shortSegments) requireAmpleForSpare(expected uint64) error {
 	need := uint64(h.opt.ShortBytes) + expected
 	err := h.requireAmple(need)
@@ -99,7 +100,8 @@ func (h *shortSegments) freeUsed() (err error) {
 	return err
 }
 
-// offerUsed makes a used file the spare, and reports whether there was one.
+// offerUsed makes one of the segments that are kept for reuse the spare, and reports whether there was
+// one.
 func (h *shortSegments) offerUsed() (offered bool, err error) {
 	for len(h.used) > 0 {
 		n := h.used[0]

@@ -18,7 +18,7 @@ const (
 type scanResult struct {
 	end    int64 // offset after the last valid frame
 	frames int
-	sealed bool  // the last valid frame is a seal
+	sealed bool  // the last valid frame records a graceful shutdown
 	torn   int64 // length of the torn write that starts at end, or 0
 }
 

@@ -21,8 +21,8 @@ const (
 var ErrSettingAside = errors.New(
 	"wal: moving the old data aside was interrupted: start the server with --join and --rejoin to finish it")
 
-// SetAside moves the store and its fence into a new subdirectory of dir, whose path it returns. It
-// deletes nothing, and dir may be a mount point. The store must be closed.
+// SetAside moves the store and its FENCED file into a new subdirectory of dir, whose path it returns.
+// It deletes nothing, and dir may be a mount point. The store must be closed.
 //
 // It creates the marker set-aside-N.unfinished, moves the files into set-aside-N, and removes the
 // marker. It syncs after each step.

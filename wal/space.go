@@ -25,7 +25,8 @@ type Space struct {
 	Log int64
 	// Ready reports that the next segment is preallocated.
 	Ready bool
-	// Unprepared is how many of the free bytes that segment, with its reserve, is still going to take.
+	// Unprepared is how many of the free bytes that segment, with any reserve files (short.go), is
+	// still going to take.
 	Unprepared uint64
 	// Files is the number of data files that were written or recovered in this run and still exist.
 	// FileBytes is the sum of their lengths.
@@ -33,8 +34,8 @@ type Space struct {
 	FileBytes uint64
 }
 
-// Space returns the remaining disk space. If that is short, it first frees the files that Recycle has
-// kept. Only the file goroutine may call it.
+// Space returns the remaining disk space. If that is short, it first frees the dropped segments that
+// Recycle has kept for reuse. Only the file goroutine may call it.
 func (s *Store) Space() (Space, error) {
 	s.files.unchecked = 0
 	free, err := s.fs.Free(s.dir)
@@ -80,9 +81,9 @@ type nextSegment struct {
 	name         string // without the suffix of temporary files
 	file         vfs.File
 	filled, size int64
-	reuses       uint64 // the segment whose stale frames fill the file, or 0 for zeros
+	reuses       uint64 // the dropped segment whose old frames fill the file; 0 = zeros
 
-	owesHeadroom atomic.Bool // data files have used the headroom
+	owesHeadroom atomic.Bool // data files have used the space kept for recovery (headroom.go)
 	taken        atomic.Bool // the log goroutine is making it the active segment
 }
 
@@ -140,7 +141,7 @@ func (s *Store) prepareFullSize() (done bool, err error) {
 		n = &nextSegment{name: name, file: f, size: size}
 		s.preparing = n
 	}
-	err = s.requireFreeForLog(n.size - n.filled) // files have grown meanwhile
+	err = s.requireFreeForLog(n.size - n.filled) // data files may have grown meanwhile
 	if err == nil {
 		err = n.fillPart()
 	}

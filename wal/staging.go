@@ -86,8 +86,10 @@ func (s *Store) KeepStaged() { clear(s.files.beforeStaging) }
 // discardStaged takes a file back to its own bytes. It needs no space, and reads nothing, so neither a
 // full disk nor a corrupt block can stop it.
 //
-// The slots may describe a later end, and then do not protect the sector that the next write tears.
-// So the file is left as a restart leaves it, and that write replaces the sidecar first (adopt).
+// The file's checksum file holds spare copies of its last sector (the slots in sidecar.go). Those may
+// now describe the discarded bytes, and then do not protect the sector that the next write may tear. So
+// the file gets the state that it has after a restart, in which the next write replaces the checksum
+// file first (adopt).
 func (s *Store) discardStaged(id uint64) error {
 	v := &s.files
 	before, staged := v.beforeStaging[id]
@@ -111,8 +113,8 @@ func (s *Store) discardStaged(id uint64) error {
 	return nil
 }
 
-// cutAndSync frees the sectors after the first keep of length bytes, and makes the rest durable. It
-// cuts no sector, because that would rewrite it.
+// cutAndSync truncates a file of the given length to the bytes to keep, rounded up to a whole sector,
+// and syncs it. Truncating within a sector would rewrite that sector.
 func (o *openFile) cutAndSync(keep, length uint64) error {
 	if end := (keep + sectorSize - 1) / sectorSize * sectorSize; end < length {
 		// If even this needs space, adopt does it later.

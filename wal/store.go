@@ -29,7 +29,7 @@ type Store struct {
 	next         atomic.Pointer[nextSegment] // fully preallocated; the log goroutine takes it
 	preparing    *nextSegment                // being preallocated; file goroutine only
 	saving       *snapshotWriter             // snapshot in progress; file goroutine only
-	expected     atomic.Uint64               // see Expect
+	expected     atomic.Uint64               // bytes that files and snapshots still need; see Expect
 
 	short *shortSegments
 	log   segmentLog
@@ -81,7 +81,7 @@ func (s *Store) Close() error {
 //	FENCED                      the directory must not vote or serve (fence.go)
 //	set-aside-1/                an earlier store (setaside.go)
 //	files/0000000000000001      by file id
-//	files/0000000000000001.crc  its sidecar
+//	files/0000000000000001.crc  its checksums (sidecar.go)
 const (
 	segmentPrefix  = "segment-"
 	snapshotPrefix = "snapshot-"

@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// Allocate implements vfs.Allocate.
+// Allocate reserves disk space for the file without writing it (see vfs.Allocate).
 func (f *file) Allocate(size int64) error {
 	for {
 		err := syscall.Fallocate(int(f.Fd()), 0, 0, size)

@@ -16,7 +16,8 @@ const (
 
 // OverwriteInPlace turns off copy-on-write for the files that are created in a data directory from now
 // on, if it is on btrfs. Otherwise overwriting the log would need free space. It cannot convert existing
-// files, but wal.Open replaces the log's active segment and its reserve. [Hazard] reports a failure.
+// files, but wal.Open replaces the log's active segment and its preallocated files. [Hazard] reports a
+// failure.
 func OverwriteInPlace(dir string) {
 	if st, err := statfs(dir); err != nil || !isBtrfs(&st) {
 		return

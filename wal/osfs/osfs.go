@@ -6,7 +6,7 @@
 //  3. Lock prevents two processes from using one directory. Call it before opening any file there.
 //     Hazard reports file systems on which the lock is unreliable or data may be lost.
 //  4. If the process has run out of file descriptors, opening a file waits until one is free.
-//  5. A command that another user may run on a server's directory goes through [OwnerOf].
+//  5. An offline command, which root may run, uses [OwnerOf] to create files as the server's user.
 package osfs
 
 import (
@@ -35,8 +35,8 @@ type osFS struct {
 // New returns the file system of this machine.
 func New() vfs.FS { return osFS{} }
 
-// NewTelling is like New, but calls onWait when an operation starts to wait for a file descriptor,
-// and every ten seconds until it gets one.
+// NewTelling returns the file system of this machine, which calls onWait when an operation starts to
+// wait for a file descriptor, and every ten seconds until it gets one.
 func NewTelling(onWait func(cause error)) vfs.FS { return osFS{onWait: onWait} }
 
 // MkdirAll also syncs the parent of each directory that it creates, so that a power failure cannot

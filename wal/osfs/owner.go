@@ -13,7 +13,8 @@ import (
 // LostAndFound is in the root of a new ext4 file system: a data directory may be a mount point.
 const LostAndFound = "lost+found"
 
-// SiteName is the file in which a server records its site, even before it has any data.
+// SiteName is the file in which a server records its site (the location that it runs in), even before
+// it has any data.
 const SiteName = "SITE"
 
 // Owner is the user for whom an offline command creates files. An operator is often root, and the
@@ -22,9 +23,9 @@ const SiteName = "SITE"
 type Owner struct{ uid, gid int }
 
 // OwnerOf returns the user who runs the server on dir. That is the owner of its contents, because
-// the directory itself may be a volume of root's that a group can write to. If root fills an empty
-// or missing directory, it is the owner of the nearest directory that exists, unless everybody may
-// write there.
+// the directory itself may be a root-owned volume that a group can write to. If the directory is empty
+// or missing and this process is root, the result is the owner of the nearest directory that exists,
+// unless everybody may write there.
 func OwnerOf(dir string) Owner {
 	entries, _ := os.ReadDir(dir) // the next use of dir reports the error
 	empty := true
@@ -63,10 +64,10 @@ func otherOwner(info fs.FileInfo) Owner {
 	return Owner{uid, gid}
 }
 
-// FS is like [New], but new files and directories belong to o.
+// FS returns the file system of this machine, in which new files and directories belong to o.
 func (o Owner) FS() vfs.FS { return osFS{owner: o} }
 
-// Lock is like the function [Lock], but a new lock file belongs to o.
+// Lock locks the directory exclusively. If it creates the lock file, that belongs to o.
 func (o Owner) Lock(dir string) (unlock func() error, err error) {
 	f, err := o.FS().Create(filepath.Join(dir, LockName))
 	if err == nil {
