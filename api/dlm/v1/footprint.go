@@ -6,8 +6,8 @@ const (
 	NumberFootprint  = 16
 	StringFootprint  = 32
 	MessageFootprint = 160
-	// RequestFootprint is the base size of a Request or a Read. Their Footprint methods return the
-	// rest.
+	// RequestFootprint is the base size of a Request or a Read. Their Footprint methods do not include
+	// it.
 	RequestFootprint = 256
 )
 
@@ -23,10 +23,11 @@ func (x *Request) Footprint() int {
 		MessageFootprint*len(x.GetClose().GetHolds())
 }
 
-// numbersBytes is about the encoded size of an ordinary request's numbers.
+// numbersBytes is about the encoded size of an ordinary request's numeric fields.
 const numbersBytes = 32
 
-// contentBytes is about SizeVT, which would take 3% of a server's time for the most frequent requests.
+// contentBytes estimates the request's encoded size. For plain acquires and releases, the most frequent
+// requests, it avoids SizeVT, which would take 3% of a server's time.
 func (x *Request) contentBytes() int {
 	if a := x.GetAcquire(); a != nil && len(a.Also) == 0 {
 		return numbersBytes + len(x.unknownFields) + len(a.unknownFields) + len(a.Lock) + len(a.Value) + len(a.Selector)
@@ -37,7 +38,7 @@ func (x *Request) contentBytes() int {
 	return x.SizeVT()
 }
 
-// Footprint is like [Request.Footprint].
+// Footprint estimates the bytes of memory that the read's texts and lists take.
 func (x *Read) Footprint() int {
 	return x.SizeVT() +
 		MessageFootprint*len(x.GetGetLock().GetAfterHolder().GetSlots()) +

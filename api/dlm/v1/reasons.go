@@ -2,17 +2,21 @@ package dlmv1
 
 import "slices"
 
+// A reason is a text that says why a slot of a pool is disabled. A slot can have several.
+
 // ReasonsVersion is the first Batch.version in which a slot has a set of reasons.
 const ReasonsVersion = 11
 
-// ReasonsUnsupported explains why a cluster of an earlier version refuses a change that needs them.
+// ReasonsUnsupported is the message with which a cluster below ReasonsVersion refuses a change that
+// needs that version.
 const ReasonsUnsupported = "a slot has only one reason until all servers run 0.12 or later, " +
 	"without --compatible-with for an earlier release"
 
-// HolderReason replaces the empty reason of a release, which must not merge with an operator's.
+// HolderReason is the reason that a slot gets if a release disables it without giving one. An empty
+// reason would be indistinguishable from an operator's empty reason.
 const HolderReason = "the job disabled it"
 
-// MaxListedReasons is how many different reasons a waiter is told.
+// MaxListedReasons is the maximum number of different reasons in an explanation of why a waiter waits.
 const MaxListedReasons = 3
 
 // NeedsReasons reports whether the change has a field of ReasonsVersion. x may be nil.
@@ -37,7 +41,8 @@ func (x *DisabledSlot) HasReason(why string) bool {
 	return slices.ContainsFunc(x.Reasons, func(r *SlotReason) bool { return r.Why == why })
 }
 
-// ListReasons returns the first different texts of some slots' reasons, without the empty one.
+// ListReasons returns up to MaxListedReasons different, non-empty reasons of the disabled slots for
+// which includes returns true.
 func ListReasons(disabled []*DisabledSlot, includes func(slot uint64) bool) (texts []string) {
 	add := func(why string) {
 		if why != "" && len(texts) < MaxListedReasons && !slices.Contains(texts, why) {

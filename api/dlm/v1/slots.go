@@ -1,7 +1,8 @@
 package dlmv1
 
-// MaxListedSlots is the greatest weight whose slots are listed as numbers. A weight may stand for
-// bytes, and then one small request would ask for billions of numbers.
+// MaxListedSlots is the greatest weight (the number of slots that a hold takes) for which SlotNumbers
+// lists the slots. A weight may stand for bytes, and then one small request would ask for billions of
+// numbers.
 const MaxListedSlots = 1024
 
 // SlotNumbers lists the slots of a hold. It returns nil if there are none, or more than MaxListedSlots.

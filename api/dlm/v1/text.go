@@ -59,7 +59,7 @@ func BadText(r *Request) string {
 	return ""
 }
 
-// BadReadText is BadText for a read.
+// BadReadText describes the first string of a read that is not valid UTF-8, or returns "".
 func BadReadText(r *Read) string {
 	switch o := r.GetOp().(type) {
 	case *Read_GetLock:
