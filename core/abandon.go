@@ -2,15 +2,16 @@ package core
 
 import dlmv1 "dlm/api/dlm/v1"
 
-// Abandons returns an Abandon for each waiting acquire with cancel_with_call. Calls do not outlive
-// their leader, so a new leader logs these before anything else.
+// Abandons returns an Abandon request for each waiting acquire with cancel_with_call, which must be
+// cancelled when its RPC ends. No RPC outlives the leader that served it, so a new leader logs these
+// requests before anything else.
 func (c *Core) Abandons() (all []*dlmv1.Request) {
 	for s := range c.sessions.order.All() {
 		var last *dlmv1.Abandon
 		for w := range s.waits.All() {
 			switch {
 			case !w.cancelWithCall:
-			case last != nil && last.Sequence == w.sequence: // the parts of one acquire are adjacent
+			case last != nil && last.Sequence == w.sequence: // the waiters of a multi-lock acquire are adjacent
 				last.Also = append(last.Also, w.lock.name)
 			default:
 				last = &dlmv1.Abandon{Lock: w.lock.name, Sequence: w.sequence}

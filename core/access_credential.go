@@ -9,8 +9,11 @@ import (
 	"dlm/internal/acl"
 )
 
-// JWTs expire, and access tokens may. Expiry stops new work and nothing else: a token keeps working
-// for the sessions that remember it (access_owner.go). So does a JWT that the leader cannot verify.
+// In this file, a token is an access token or a JWT. JWTs expire, and access tokens may. A session
+// "remembers" the token that its owner used last (access_owner.go). "New work" is a request that does
+// more than use what its session already has (startsWork). Expiry stops only new work: a token keeps
+// working for the sessions that remember it. So does a JWT that the leader cannot verify. The table
+// shows where each kind of token is accepted; "retry" is a rejection that the client may retry:
 //
 //	token               sessions that remember it   other sessions of its client   new work
 //	valid               yes                         yes                            yes
@@ -19,8 +22,8 @@ import (
 //	KeyRefused          yes                         no                             retry
 //	KeyForeign          yes                         no                             retry
 //
-// Apply judges expiry by the date of the batch. Keys are in the leader's memory, so the leader judges
-// them before the log (access_credential_screen.go).
+// Apply checks expiry against the date of the batch. The issuers' keys are only in the leader's memory,
+// so the leader checks signatures before it logs a request (access_credential_screen.go).
 
 // KeyState says whether the leader has verified a JWT's signature.
 type KeyState uint8
@@ -107,7 +110,8 @@ func (c *Core) rejectUnremembered(s *session, by Credential, r *dlmv1.Request) *
 	return rejectKeyed(r, f)
 }
 
-// rejectKeyed is rejectUnlogged for a request that may be an Open or an Attach.
+// rejectKeyed returns a rejection that is not final. An Open or an Attach has no sequence, so its
+// rejection carries the request's key instead.
 func rejectKeyed(r *dlmv1.Request, f reject.Rejection) *dlmv1.Answer {
 	a := rejectUnlogged(r, f)
 	switch op := r.GetOp().(type) {
@@ -121,20 +125,22 @@ func rejectKeyed(r *dlmv1.Request, f reject.Rejection) *dlmv1.Answer {
 	return a
 }
 
-// rememberedToken is a token that some sessions used last.
+// rememberedToken counts the sessions that remember one token.
 type rememberedToken struct {
 	caller   string
 	sessions int
 }
 
-// Remembered returns the caller under which a session remembers a JWTID, or "" if none does.
+// Remembered returns the caller (client name and token ID) of the sessions that remember the JWT with
+// this ID, or "" if none does.
 func (c *Core) Remembered(id string) string { return c.sessions.tokens[id].caller }
 
 func (c *Core) remembers(caller string) bool {
 	return c.sessions.tokens[permission.TokenIDOf(caller)].sessions > 0
 }
 
-// countCredential adds n to everything that is counted for a session's credential.
+// countCredential adds n to the number of sessions that remember s's token. If s is an operator
+// session, it also adds n to the number of its credential's operator sessions.
 func (t *sessionTable) countCredential(s *session, n int) {
 	t.countOperator(s, n)
 	id := permission.TokenIDOf(s.who)

@@ -8,7 +8,10 @@ import (
 	"dlm/core/internal/reject"
 )
 
-// This file has the leader's checks of a Credential, which precede the log and change nothing.
+// This file has the checks of a Credential that the leader makes before it logs a request or answers a
+// read. They change nothing. A token here is an access token or a JWT, and a session "remembers" the
+// one that its owner used last. "New work" is a request that does more than use what its session
+// already has. access_credential.go has the rules.
 
 // checkVerified rejects new work under a JWT that is not verified. Clients retry REASON_OVERLOADED on the
 // same connection, so their renewals are not disturbed.
@@ -40,7 +43,8 @@ func (c *Core) checkCurrent(by Credential) reject.Rejection {
 	return checkVerified(by)
 }
 
-// checkStranger rejects a workload whose requests must not reach the log.
+// checkStranger keeps a workload (a client with a JWT) out of the log if no session remembers its
+// token, and either the cluster does not know the workload, or the token is expired or unverified.
 func (c *Core) checkStranger(by Credential) reject.Rejection {
 	switch {
 	case !permission.IsWorkload(by.Caller) || c.remembers(by.Caller):
@@ -51,8 +55,8 @@ func (c *Core) checkStranger(by Credential) reject.Rejection {
 	return c.checkCurrent(by)
 }
 
-// Screen is Denied for a Credential. It also rejects the callers that checkStranger keeps out of the
-// log.
+// Screen rejects a request if the caller may not act for its session, if its token does not work for
+// that session, or if checkStranger keeps the caller out of the log. Otherwise it returns nil.
 func (c *Core) Screen(by Credential, r *dlmv1.Request) *dlmv1.Answer {
 	s := c.sessions.byID[r.GetSession()]
 	if s != nil && s.who == by.Caller {
@@ -87,7 +91,9 @@ func (c *Core) ScreenNew(by Credential, r *dlmv1.Request) *dlmv1.Answer {
 	return rejectKeyed(r, checkVerified(by))
 }
 
-// ScreenRead is DeniedRead for a Credential.
+// ScreenRead rejects a read under a token that may not start new work, unless the read concerns the
+// caller's existing work (readsOwn). Otherwise it applies the permissions, with DeniedRead. nil means
+// that Read has the answer.
 func (c *Core) ScreenRead(by Credential, r *dlmv1.Read) *dlmv1.ReadAnswer {
 	f := c.checkStranger(by)
 	if f.Reason == dlmv1.Reason_REASON_OK {
@@ -104,8 +110,9 @@ func (c *Core) ScreenRead(by Credential, r *dlmv1.Read) *dlmv1.ReadAnswer {
 	return a
 }
 
-// deniedOwnRead is DeniedRead for a read that only readsOwn allows. That covers one lock, so an
-// explanation must not show the others for which the caller has permission.
+// deniedOwnRead applies the permissions to a read that is allowed only because of readsOwn. That
+// exception covers one lock, so the explanation of a wait must not show other locks, even those that
+// the caller has permission to read.
 func (c *Core) deniedOwnRead(caller string, r *dlmv1.Read) *dlmv1.ReadAnswer {
 	op := r.GetGetLock()
 	if op.GetExplain() && c.authorize(caller, c.needOfRead(caller, r)).Reason == dlmv1.Reason_REASON_OK {
@@ -160,8 +167,8 @@ func (c *Core) usesLock(caller, name string) bool {
 	return false
 }
 
-// MayQueueAgain reports whether a client that returns within its session's TTL could repeat an
-// acquire that is abandoned now.
+// MayQueueAgain reports whether the credential may still start new work one session TTL from now. If
+// so, a client whose acquire is abandoned now can repeat it when it reconnects.
 func (c *Core) MayQueueAgain(by Credential, session uint64) bool {
 	if s := c.sessions.byID[session]; s != nil && by.UnixMillis != 0 {
 		by.UnixMillis += s.ttl / uint64(time.Millisecond)

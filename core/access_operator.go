@@ -9,11 +9,12 @@ import (
 
 // Administrative requests need a session, and the operator must get one when something is wrong. An
 // operator session (see dlmv1.OperatorKey) therefore depends on no limit or quota that could deny it.
-// In return it cannot acquire locks, so it is no way around them.
+// In return it cannot acquire locks, so it cannot be used to evade those limits.
 
 const (
 	// operatorReserve is how many operator sessions each credential with the operate permission may
-	// have regardless of limits and quotas. No other client, and no withdrawn token, can use them up.
+	// have regardless of limits and quotas. Each credential has its own reserve, so neither another
+	// client nor a withdrawn access token can use it up.
 	operatorReserve = 16
 	// operatorTTL replaces the default TTL, which may be too short to use or too long to wait for.
 	operatorTTL = uint64(30 * time.Second)
@@ -46,8 +47,8 @@ func (c *Core) Administrative(caller string, r *dlmv1.Request) bool {
 	return c.isOperatorKey(key) && c.mayOperate(caller)
 }
 
-// AdministrativeRead is Administrative for the reads that precede a revocation, or a change of
-// permissions or limits.
+// AdministrativeRead reports whether an operator makes one of the reads that precede a revocation, or a
+// change of permissions or limits. The request quota does not apply to it.
 func (c *Core) AdministrativeRead(caller string, r *dlmv1.Read) bool {
 	if r.GetGetRights() == nil && r.GetGetStatus() == nil && r.GetGetLock() == nil {
 		return false

@@ -50,7 +50,8 @@ func (c *Core) notOwner(caller string) reject.Rejection {
 }
 
 // Denied rejects a request for a session that the caller may not act for, and returns nil for any
-// other. Call it before the log too, so that such a request cannot interfere with the owner's.
+// other. Call it before logging a request too, so that such a request cannot interfere with the
+// owner's.
 func (c *Core) Denied(caller string, r *dlmv1.Request) *dlmv1.Answer {
 	s := c.sessions.byID[r.GetSession()]
 	if r.GetAttach() != nil || !c.isForeign(s, caller) {
@@ -62,8 +63,9 @@ func (c *Core) Denied(caller string, r *dlmv1.Request) *dlmv1.Answer {
 // rejectForeign answers a caller that may not act for the session.
 func (c *Core) rejectForeign(s *session, caller string, r *dlmv1.Request) *dlmv1.Answer {
 	a := rejectUnlogged(r, c.notOwner(caller))
-	// For another name the rejection is final. The owner's withdrawn token gets index 0, which is not
-	// final: a copy of the request may take effect under the owner's other credential (G4).
+	// For a caller with another client name, the rejection is final. If the owner used a withdrawn
+	// access token, the answer has index 0, which means not final: a copy of the request may still take
+	// effect under another credential of the owner (G4).
 	if !permission.SameClient(s.who, caller) {
 		a.Index, a.Stamp = c.index, c.now
 	}

@@ -76,12 +76,13 @@ func WithoutRules(text string, clients []string) []string {
 	return lacking(text, permission.Any, clients)
 }
 
-// WithoutLocks returns those clients that could take no lock under a valid text with rules.
+// WithoutLocks returns those clients that could acquire no lock under the given permissions. The text
+// must be valid and contain at least one rule.
 func WithoutLocks(text string, clients []string) []string {
 	return lacking(text, permission.Share, clients)
 }
 
-// lacking returns those clients that have a permission on no name.
+// lacking returns those clients to which the text does not give the permission v for any lock or file.
 func lacking(text string, v permission.Verb, clients []string) []string {
 	table, _ := permission.Parse(text)
 	return slices.DeleteFunc(slices.Clone(clients), func(who string) bool {
@@ -92,12 +93,14 @@ func lacking(text string, v permission.Verb, clients []string) []string {
 	})
 }
 
-// IgnoredQuotas returns the quotas that can never apply in a text that is to replace the current one.
+// IgnoredQuotas returns the quotas in text that can never apply, because earlier lines override them.
+// current is the text in force, which text is to replace.
 func IgnoredQuotas(text, current string) []acl.Problem {
 	return permission.IgnoredQuotas(text, current)
 }
 
-// parseNewPermissions is permission.ParseIn with the size limit.
+// parseNewPermissions parses permissions in the syntax of a batch version, and checks their size and
+// the expiry dates of their access tokens.
 func parseNewPermissions(version uint64, text string) (permission.Table, reject.Rejection) {
 	table, problem := permission.ParseIn(version, text)
 	if problem == "" && version >= expiringTokens {
@@ -141,8 +144,9 @@ func (c *Core) setRights(s *session, seq uint64, op *dlmv1.SetRights) *dlmv1.Ans
 	return c.reply(s, seq, dlmv1.Reason_REASON_OK)
 }
 
-// CheckLockout returns the error with which a cluster would refuse to let the client who replace one
-// valid text of permissions by another. token is that client's access token, or "".
+// CheckLockout returns the error with which a cluster would refuse to replace the permissions current
+// by next, because that could lock out all operators. Both texts must be valid. who is the name of the
+// client that makes the change, and token is its access token, or "".
 func CheckLockout(current, next, who, token string) error {
 	before, _ := permission.Parse(current)
 	after, _ := permission.Parse(next)
@@ -174,7 +178,7 @@ func (c *Core) checkLockout(next *permission.Table) reject.Rejection {
 	case !next.Restricts && !c.Restricted():
 		return reject.Rejection{} // every client may operate, before and after
 	case who == "" && c.has(tokensNeedRules) && next.HasOperatorToken():
-		return reject.Rejection{} // without TLS, nobody else could set the first rules: a token may not
+		return reject.Rejection{} // without TLS, only an unauthenticated client can set the first rules
 	case who == "" && c.has(tokensNeedRules):
 		return reject.Denied("you are not authenticated, so this change could lock out all operators; " +
 			"create an access token that does not expire, and give its name the operate permission")

@@ -15,7 +15,7 @@ import (
 // enforces the quotas of sessions, locks and waiters. The leader enforces the request rate, before it
 // logs a request. Lowering a quota takes nothing away.
 
-// unlimited must not be modified.
+// unlimited is the quota of a client without limits. It must not be modified.
 var unlimited permission.Quota
 
 func (c *Core) quotaFor(caller string) *permission.Quota {
@@ -74,8 +74,8 @@ func (c *Core) checkLockQuota(s *session, l *lock) reject.Rejection {
 //   - Lost holds for as long as they take memory: until their lock-delay ends, even after their
 //     session, and until their revocation is acknowledged.
 //
-// The lock-delay of a requested lock is not charged, so that an application's leader can wait for
-// its own lock after a restart.
+// The lock-delay of a requested lock is not charged, so that a restarted client can wait for the lock
+// that it has lost.
 func (c *Core) locksCharged(s *session, requested ...*lock) (n int, what reject.Message) {
 	inUse := reject.Messagef("locks (held or waited for)")
 	if s.usage == nil {

@@ -9,10 +9,12 @@ import (
 	"dlm/core/internal/reject"
 )
 
+// In this file, a token is an access token: a secret with which a client authenticates.
+
 // AccessTokens are the tokens of one version of the permissions. They are safe for concurrent use.
 type AccessTokens = permission.AccessTokens
 
-// An ExpiringToken is an access token that has a date and is not withdrawn.
+// An ExpiringToken is an access token that has an expiry date and is not withdrawn.
 type ExpiringToken = permission.ExpiringToken
 
 // SplitCaller returns a caller's name, and the first digits of its token's hash if it used a token.
@@ -30,8 +32,8 @@ func TokenHash(token string) string {
 // tokenInvalid reports whether the caller uses an access token that was withdrawn or removed.
 func (c *Core) tokenInvalid(caller string) bool { return c.whyTokenInvalid(caller) != reject.NoMessage }
 
-// whyTokenInvalid says why the caller's access token is no longer valid. It returns noMessage if the
-// token is valid, or if the caller used none.
+// whyTokenInvalid says why the caller's access token is no longer valid. It returns reject.NoMessage if
+// the token is valid, or if the caller used none.
 func (c *Core) whyTokenInvalid(caller string) reject.Message {
 	return whyInvalid(c.currentPermissions(), caller)
 }

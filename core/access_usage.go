@@ -31,7 +31,7 @@ func addCount[K comparable](counts map[K]int, key K, n int) {
 	}
 }
 
-// chargeDelay charges a lock-delay to another client, or to none if who is "".
+// chargeDelay moves a lock-delay to the quota of the client named who, or to no client's if who is "".
 func (t *lockTable) chargeDelay(d *lockDelay, who string) {
 	if d.who != "" {
 		addCount(t.delays, d.who, -1)
@@ -42,7 +42,7 @@ func (t *lockTable) chargeDelay(d *lockDelay, who string) {
 	}
 }
 
-// setTombstones replaces the list and counts the difference.
+// setTombstones replaces the session's tombstones (see revoke.go), and updates its client's usage.
 func (s *session) setTombstones(list []holdTombstone) {
 	if s.usage != nil {
 		s.usage.tombstones += len(list) - len(s.tombstones)

@@ -11,7 +11,7 @@ const (
 	dueHold                            // a hold limit; the id is the token
 	dueWait                            // a wait timeout; the id is the waiter's
 	dueDelay                           // a lock-delay; the id is the token of the lost hold
-	dueBlock                           // the block of a revoked hold; the id is the token
+	dueBlock                           // a revoked hold stops blocking its lock; the id is the token
 )
 
 // timerOwner is the session, hold, waiter or lock to which a timer belongs.
@@ -22,8 +22,8 @@ type timerOwner interface {
 
 // deadline is a timer in cluster time.
 //
-// Nearly every request postpones its session's timer. To keep that cheap, postponing changes only at.
-// The heap corrects key, and the timer's position, when the timer reaches the top.
+// Nearly every request postpones its session's timer. To keep that cheap, postponing changes only the
+// field at. The heap corrects the field key, and the timer's position, when the timer reaches the top.
 type deadline struct {
 	at    uint64 // when it is due
 	key   uint64 // the time by which the heap sorts it; never after at

@@ -29,8 +29,8 @@ func (x *expiredHolds) released(lock string, token uint64) {
 }
 
 // listExpiring answers a ListHolds with `expiring`: it returns the session's losses, and the valid hold
-// whose hold limit ends first. Both describe the same log index, so every hold is either among the
-// losses or lasts at least until that hold's deadline.
+// whose hold limit ends first. Both come from the same log index, so each hold of the session is either
+// among the losses or lasts at least until the returned hold's deadline.
 func (c *Core) listExpiring(a *dlmv1.ReadAnswer, s *session) {
 	a.Current = true
 	var first *hold

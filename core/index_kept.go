@@ -10,8 +10,9 @@ import (
 	"dlm/core/internal/invariant"
 )
 
-// keptIndex contains the kept holds (minhold.go). They are in no list of a lock or a session. A rate
-// limit can leave a million of them on one lock, and no request may have to walk past those.
+// keptIndex contains the kept holds (minhold.go). They are in no list of a lock or a session. A lock
+// whose minimum hold times serve as a rate limiter can have a million of them, and no request may have
+// to walk past those.
 type keptIndex struct {
 	byLock    container.SortedIndex[hold, lockAndToken, keptByLock]
 	bySession container.SortedIndex[hold, sessionAndToken, keptBySession]
@@ -97,7 +98,8 @@ func (x *keptIndex) oldestOf(session uint64) *hold {
 	return h
 }
 
-// holdCursor walks through all holds of a lock, kept or not, in the order of their tokens.
+// holdCursor walks through all holds of a lock, kept or not, in the order of their tokens. It has the
+// next hold in the lock's list (listed) and the next one in the keptIndex (kept).
 type holdCursor struct{ listed, kept *hold }
 
 func (t *lockTable) firstHold(l *lock) holdCursor {
@@ -115,8 +117,8 @@ func (k *holdCursor) at() *hold {
 	return k.listed
 }
 
-// skip moves a cursor past a hold, if it points to that. Use it to advance, and before a hold leaves
-// its list or the index.
+// skip moves a cursor past a hold, if the cursor points to that hold. Use it to advance, and before a
+// hold leaves its list or the index.
 func (t *lockTable) skip(k *holdCursor, h *hold) {
 	switch h {
 	case k.listed:

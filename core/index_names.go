@@ -54,7 +54,8 @@ func (x *lockIndex) willRemove(l *lock) {
 	x.recent--
 }
 
-// page is Ordered.Page over all locks, whether indexed or recent.
+// page returns, in order, at most n locks whose names have the prefix and sort after the name `after`.
+// It covers both indexed and recent locks.
 func (x *lockIndex) page(prefix, after string, n int, scanned *uint64) []*lock {
 	locks := x.sorted.Page(prefix, after, n, scanned)
 	indexed := len(locks)
@@ -72,7 +73,7 @@ func (x *lockIndex) page(prefix, after string, n int, scanned *uint64) []*lock {
 	return locks[:min(n, len(locks))]
 }
 
-// in is Ordered.In over all locks, whether indexed or recent.
+// in iterates in order over the locks whose names are in the set, whether indexed or recent.
 func (x *lockIndex) in(names container.NameSet, scanned *uint64) iter.Seq[*lock] {
 	return func(yield func(*lock) bool) {
 		recent := x.recentIn(names, scanned)

@@ -7,9 +7,10 @@ import (
 	"dlm/core/internal/invariant"
 )
 
-// A hold is stuck if it has lately made a try fail at an age above stuckAge (see view_ages.go). The index
-// of suspects lets a read find such holds without visiting the other locks. A lock enters it with
-// such a try, and stays until it is free. Snapshots do not contain it, and no decision depends on it.
+// A try is an acquire that must not wait. A hold is stuck if it recently made a try fail, and was older
+// than stuckAge at that time (see view_ages.go). lockTable.suspects indexes the locks that may have
+// such a hold, so that a read need not visit the others. A lock enters the index with such a failed
+// try, and stays until it is free. Snapshots do not contain the index, and no decision depends on it.
 
 // stuckAge is the default threshold of the alert LockIsStuck.
 const stuckAge = uint64(time.Hour)
@@ -24,7 +25,7 @@ func (t *lockTable) suspectIfStuck(h *hold) {
 	}
 }
 
-// stuckHold returns the hold for which the alert counts a lock, or nil.
+// stuckHold returns the lock's stuck hold, or nil.
 func (c *Core) stuckHold(l *lock) *hold {
 	h, age := c.blockingHold(l)
 	if age <= stuckAge {
@@ -37,7 +38,8 @@ func (c *Core) stuckHold(l *lock) *hold {
 const maxUnlistedMarks = 256
 
 // addFailedTry sets Holder.FailedTry for a read that asks for explanations. l may be nil. A failed try
-// marks only the newest hold, but the older holds blocked it too, so they get the same time.
+// is recorded ("marked") only on the newest hold, but the older holds blocked it too, so they get the
+// same time.
 func (c *Core) addFailedTry(info *dlmv1.LockInfo, l *lock) {
 	if len(info.Holders) == 0 {
 		return
@@ -59,7 +61,8 @@ func (c *Core) addFailedTry(info *dlmv1.LockInfo, l *lock) {
 	}
 }
 
-// addOwnFailedTries is addFailedTry for a named pool, where a try need not have wanted the older holds.
+// addOwnFailedTries sets Holder.FailedTry in a named pool. Each holder gets only its own hold's mark,
+// because the try may not have matched the slots of the older holds.
 func (c *Core) addOwnFailedTries(listed []*dlmv1.Holder, l *lock) {
 	for h := range c.locks.allHolds(l) {
 		c.scanned++

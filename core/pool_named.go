@@ -9,8 +9,9 @@ import (
 	"dlm/internal/inventory"
 )
 
-// A named pool has an inventory. This file has its state and the marks of its slots. pool_named_apply.go
-// changes the inventory, and pool_named_queue.go grants slots by the rule of package claims.
+// A named pool has an inventory. This file has its state, and marks each slot as clean (its last holder
+// left the device ready for reuse) or dirty. pool_named_apply.go changes the inventory, and
+// pool_named_queue.go grants slots by the rule of package claims.
 //
 // Each slot of a hold is a SlotRange of its own, with the slot's description as of the grant. A held
 // slot cannot be edited, so the description stays true, and every response that lists the hold has it. An
@@ -24,7 +25,7 @@ import (
 type namedSlots struct {
 	inventory *inventory.Inventory
 	clean     inventory.Set
-	queue     *claims.Queue[*waiter] // follows from the lock's waiters and the disabled slots
+	queue     *claims.Queue[*waiter] // derived from the lock's waiters and the disabled slots
 	handed    inventory.Set          // during a handover: the released slots, to which no claim applies
 }
 

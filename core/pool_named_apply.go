@@ -22,6 +22,7 @@ type inventoryEdit struct {
 	unnamed       inventory.Set // the slots of a plain pool that get no name, and so are removed
 }
 
+// isFirst reports whether the edit gives the pool its first inventory.
 func (e *inventoryEdit) isFirst() bool { return e.before.Size() == 0 }
 
 // applyInventory replaces a pool's inventory, and then serves the queue, in the same entry.
@@ -66,7 +67,8 @@ func (c *Core) planEdit(op *dlmv1.ChangePool) (*inventoryEdit, reject.Rejection)
 	return e, reject.Rejection{}
 }
 
-// checkPrune keeps an outdated file from dropping a slot, and its disabled mark with it.
+// checkPrune rejects the removal of a slot unless the request sets prune. Otherwise an outdated
+// inventory file could drop a slot, and with it the record that the slot is disabled.
 func checkPrune(e *inventoryEdit) reject.Rejection {
 	removed := e.diff.Removed.Or(e.unnamed)
 	if removed.Empty() || e.op.Prune {
@@ -121,7 +123,8 @@ func (c *Core) checkEditedHolds(e *inventoryEdit) reject.Rejection {
 	return reject.New(dlmv1.Reason_REASON_IN_USE, format, e.pool.slotsText(held))
 }
 
-// checkExclusiveEdit is checkEditedHolds for an exclusive hold, whose holder may be using any slot.
+// checkExclusiveEdit rejects the removal of slots during an exclusive hold, whose holder may be using
+// any of them.
 func (c *Core) checkExclusiveEdit(e *inventoryEdit) reject.Rejection {
 	if !e.diff.Removed.Empty() {
 		const format = "cannot remove %s while an exclusive hold has the whole pool"
@@ -134,7 +137,8 @@ func (c *Core) checkExclusiveEdit(e *inventoryEdit) reject.Rejection {
 	return reject.Rejection{}
 }
 
-// checkFirstNames is checkEditedHolds for holders that know their slots only by number.
+// checkFirstNames checks the first inventory of a pool that has holders, which know their slots only by
+// number. Every held slot must get a name, and the request must confirm that with name_held.
 func (c *Core) checkFirstNames(e *inventoryEdit) reject.Rejection {
 	if c.locks.upgrades[e.lock] != nil || c.locks.anyHold(e.lock).options.get().suspended != nil {
 		const text = "a hold is upgraded or waits for an upgrade, and a named pool allows no change of mode"
@@ -157,7 +161,8 @@ func (c *Core) checkFirstNames(e *inventoryEdit) reject.Rejection {
 	return reject.Rejection{}
 }
 
-// surveyWaiters counts the waiters that the edit would reject, and the groups of all waiters.
+// surveyWaiters counts the waiters that the edit would reject, and the groups of waiters with the same
+// demand (see package claims).
 func (e *inventoryEdit) surveyWaiters() (rejected, groups uint64) {
 	if e.lock == nil {
 		return 0, 0
@@ -173,7 +178,8 @@ func (e *inventoryEdit) surveyWaiters() (rejected, groups uint64) {
 	return rejected, uint64(queue.Groups())
 }
 
-// changes returns Answer.slots; see ChangePool.
+// changes returns the edit as Answer.slots reports it: first the removed and changed slots as they
+// were, with a count of 0, and then the added and changed slots as they are now.
 func (e *inventoryEdit) changes() (ranges []*dlmv1.SlotRange) {
 	for n := range e.unnamed.All() {
 		ranges = append(ranges, &dlmv1.SlotRange{First: uint64(n)})

@@ -13,14 +13,15 @@ import (
 // This file admits and serves the acquires of a named pool. Elsewhere only the next waiter can be
 // granted. Here any waiter can, with slots that no older one claims.
 
-// demand accepts nil.
+// demand returns what the acquire asks of a named pool. o may be nil.
 func (o *acquireOptions) demand() claims.Demand {
 	o = o.get()
 	return claims.Demand{Selector: o.selector, Below: o.permits, Weight: o.weight}
 }
 
-// tooFewMatches rejects an acquire for which the inventory has too few slots. Disabled ones count, because
-// a waiter that lacks them delays nobody.
+// tooFewMatches rejects an acquire for which the inventory has too few slots. Disabled slots count as
+// matches: an acquire may wait for them to be enabled, because it claims nothing meanwhile and so
+// delays nobody.
 func tooFewMatches(q *claims.Queue[*waiter], d claims.Demand) reject.Rejection {
 	matches := q.Matches(d).Len()
 	f := reject.Rejection{Reason: dlmv1.Reason_REASON_OTHER_PERMITS, Limit: matches}
@@ -41,7 +42,8 @@ func tooFewMatches(q *claims.Queue[*waiter], d claims.Demand) reject.Rejection {
 	return f
 }
 
-// checkGroups bounds the time of serving a named pool (G10).
+// checkGroups rejects a waiter that would give a named pool too many groups of waiters with different
+// demands. That bounds the time of serving the pool (G10).
 func (c *Core) checkGroups(name string, o *acquireOptions) reject.Rejection {
 	n := c.namedOf(name)
 	if n == nil || n.queue.Groups() < dlmv1.MaxWaiterGroups || n.queue.Waiting(o.demand()) > 0 {
@@ -59,7 +61,7 @@ func (n *namedSlots) usable(d claims.Demand) inventory.Set {
 	return n.queue.Matches(d).And(n.queue.InService())
 }
 
-// fits reports whether an acquire can do without some slots.
+// fits reports whether an acquire can be granted if the slots in the second argument are unavailable.
 func (n *namedSlots) fits(d claims.Demand, without inventory.Set) bool {
 	if d.Exclusive() {
 		return without.Empty()
@@ -78,7 +80,8 @@ func (c *Core) occupied(l *lock) (slots inventory.Set) {
 	return slots
 }
 
-// unavailable returns the slots that are held, or claimed before a waiter's ID. An arrival has the ID 0.
+// unavailable returns the slots that are held, or claimed by waiters with IDs below id. The ID 0 stands
+// for a new acquire, which is younger than all waiters.
 func (c *Core) unavailable(n *namedSlots, l *lock, id uint64) inventory.Set {
 	claimed := n.queue.ClaimedBefore(id).Without(n.handed)
 	return c.occupied(l).Or(claimed)
@@ -107,9 +110,9 @@ func (c *Core) assignNamed(n *namedSlots, h *hold, id uint64) {
 	n.clean = n.clean.Without(h.occupies())
 }
 
-// firstChoice returns at which of the free matches a grant begins. It varies, so that devices wear
-// evenly, and a job that has failed on one usually gets another. A multiplicative hash needs no state,
-// and also spreads tokens that grow in fixed steps.
+// firstChoice returns the index, among the free matching slots, of the first slot to grant. It varies,
+// so that devices wear evenly, and a job that has failed on one usually gets another. A multiplicative
+// hash needs no state, and also spreads tokens that grow in fixed steps.
 func (c *Core) firstChoice(token, free uint64) uint64 {
 	if c.before(spreadGrants) {
 		return 0
@@ -119,7 +122,8 @@ func (c *Core) firstChoice(token, free uint64) uint64 {
 	return first
 }
 
-// inARow returns n members of a set, from the one with the index first. The lowest follows the highest.
+// inARow returns n consecutive members of a set, starting with the one at the index first. It wraps
+// around from the highest member to the lowest.
 func inARow(set inventory.Set, first, n uint64) (chosen inventory.Set) {
 	index, all := uint64(0), set.Len()
 	for number := range set.All() {
@@ -131,8 +135,8 @@ func inARow(set inventory.Set, first, n uint64) (chosen inventory.Set) {
 	return chosen
 }
 
-// notifyWanted is notifyContended for a named pool, in which only the holds that a waiter matches are
-// contended. The holders of the slots in told know it already.
+// notifyWanted tells holders of a named pool that a waiter matches one of their slots. It skips the
+// holds with tokens up to afterToken, and those with a slot in told, which have been notified already.
 func (c *Core) notifyWanted(n *namedSlots, l *lock, afterToken uint64, told inventory.Set) {
 	wanted := n.queue.MatchedBefore(0)
 	for h := l.holds.Last; h != nil && h.token > afterToken; h = h.inLock.Prev {
@@ -143,7 +147,7 @@ func (c *Core) notifyWanted(n *namedSlots, l *lock, afterToken uint64, told inve
 	}
 }
 
-// namedObstacle is obstacle for a named pool.
+// namedObstacle returns what keeps a waiter of a named pool from being granted, or nil.
 func (e *explainer) namedObstacle(n *namedSlots, w *waiter) *dlmv1.Obstacle {
 	l, d := w.lock, w.options.demand()
 	e.spend(n.queue.Groups() + len(e.c.takenSlots(l)))
@@ -168,7 +172,7 @@ func (e *explainer) namedObstacle(n *namedSlots, w *waiter) *dlmv1.Obstacle {
 	if claimant := n.queue.Claimant(w.id, needed); claimant != nil && own.missingSlots == 0 {
 		ahead = n.shortfall(claimant.options.demand(), occupied)
 		o.Behind = e.c.waiterInfo(claimant)
-		e.steps -= int(o.Behind.Together) // waiterInfo has scanned them
+		e.steps -= int(o.Behind.Together) // waiterInfo has visited each part of that acquire
 	}
 	e.nameHolders(o, l, own, ahead)
 	return o

@@ -5,8 +5,9 @@ import (
 	"dlm/core/internal/claims"
 )
 
-// A shortage is a group of waiters that has too few matches in service, so that no release helps it.
-// Describing those of a pool takes one step for each group, however many waiters it has.
+// A shortage is a group of waiters with the same demand, for which too few matching slots are in
+// service, so that no release helps them. Describing a pool's shortages takes one step for each group,
+// however many waiters the group has.
 
 const (
 	maxListedShortages = 8  // of a pool

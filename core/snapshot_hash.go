@@ -7,9 +7,9 @@ const HashFormat = 6
 
 // Hash returns a digest of the state. Members with different hashes at one index have diverged.
 //
-// It is the sum of the digests of all snapshot records, so it does not depend on the order of
-// sessions, locks and files. No decision depends on that order either. Each hold and each waiter is
-// added separately, because an Image may spread a lock over several records.
+// It is the sum of the digests of all snapshot records, so it does not depend on the order of sessions,
+// locks and files. No decision depends on that order either. Each hold and each waiter is added
+// separately, because an incremental snapshot (Image) may spread a lock over several records.
 //
 // It ignores the wording of recorded rejections; see reject.Message.
 func (c *Core) Hash() uint64 {
@@ -61,7 +61,8 @@ func (e *encoder) hashSessionPiece() {
 	e.sessionDigest = e.sessionDigest.bytes(e.b[e.hashedTo:])
 }
 
-// hashLockItem is hashRecord for a hold or a waiter. Its digest includes the name of its lock.
+// hashLockItem adds the hold or waiter that starts at e.b[from] to the hash. Its digest includes the
+// name of its lock.
 func (e *encoder) hashLockItem(kind uint64, from int) {
 	e.sum += e.lockDigest.word(kind).bytes(e.b[from:]).sum()
 }

@@ -9,9 +9,9 @@ import (
 	"dlm/core/internal/container"
 )
 
-// Image is an incremental snapshot. It encodes the state at one index, a slice at a time, while the
-// table goes on applying entries. Its parts add up to what Snapshot would have returned at that
-// index, except for the order of the records.
+// Image is an incremental snapshot. It encodes the state at one index, a slice (a fixed number of
+// records) at a time, while the table goes on applying entries. Its parts add up to what Snapshot would
+// have returned at that index, except for the order of the records.
 //
 // A cursor walks through the sessions, then the locks, then the files:
 //
@@ -104,9 +104,9 @@ const (
 	typicalRecordBytes = 128
 )
 
-// BeginImage starts an image of the state as of the last applied entry. Each call of Next encodes
-// slice records, which must be at least 1. Call Next between entries until it is done, or call Stop.
-// BeginImage returns nil if another image is in progress.
+// BeginImage starts an image of the state as of the last applied entry. slice is the number of records
+// that each call of Next encodes, and must be at least 1. Call Next between entries until it is done,
+// or call Stop. BeginImage returns nil if another image is in progress.
 func (c *Core) BeginImage(slice int) *Image {
 	if c.image != nil {
 		return nil
@@ -198,7 +198,7 @@ func (i *Image) takePart() []byte {
 	return first
 }
 
-// flush moves out to ready.
+// flush moves the buffer of i.out to i.ready.
 func (i *Image) flush() {
 	i.ready = append(i.ready, i.out.b)
 	i.out.b, i.spare = i.spare[:0], nil
@@ -262,7 +262,8 @@ func (i *Image) session(s *session) {
 	i.out.session(s)
 }
 
-// lock does the same for a lock. It returns its cost, in records.
+// lock encodes a lock, or begins to if the lock is large, unless it is already encoded or is newer than
+// the image. It returns its cost, in records.
 func (i *Image) lock(l *lock) int {
 	if l.imageEpoch == i.epoch {
 		return 1

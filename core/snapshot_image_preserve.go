@@ -1,6 +1,7 @@
 package core
 
-// An Image in progress needs each record as it was when the image began. So the table must call
+// An Image (an incremental snapshot) in progress needs each record as it was when the image began. So
+// the table must call
 //
 //   - preserveX before it changes anything that a snapshot stores about a record, and
 //   - willRemoveX or willKeepHold before it unlinks a record, which also moves the image's cursors off it.

@@ -1,7 +1,7 @@
 package core
 
-// splitLock is a lock with too many holds and waiters to encode at once. An Image splits it into
-// several records:
+// splitLock is a lock with too many holds and waiters to encode at once. An Image (an incremental
+// snapshot) splits it into several records:
 //
 //	name  delay  -        -          first, when the cursor reaches the lock or the lock changes
 //	name  -      hold...  waiter...  one for each step of the image
@@ -113,7 +113,8 @@ func (i *Image) preserveHold(h *hold) {
 }
 
 // willMoveHold preserves a hold that leaves its list or index, and moves its lock's cursor off it. If
-// the cursor meets the hold again among the kept ones, it finds it in early.
+// the cursor meets the hold again among the kept ones, it skips the hold, because splitLocks.early
+// lists it.
 func (i *Image) willMoveHold(h *hold) {
 	i.preserveHold(h)
 	if at := i.split.byLock[h.lock]; at != nil {
@@ -121,7 +122,7 @@ func (i *Image) willMoveHold(h *hold) {
 	}
 }
 
-// willRemoveHold is willMoveHold for a hold that ends.
+// willRemoveHold preserves a hold that ends, and moves its lock's cursor off it.
 func (i *Image) willRemoveHold(h *hold) {
 	i.willMoveHold(h)
 	delete(i.split.early, h.token)

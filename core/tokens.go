@@ -51,11 +51,12 @@ func (c *Core) raiseCounters(version, floor uint64) {
 //	0 ......... tokens -> ......... session IDs -> ......... 2^53
 //	            |<------ the gap ------>|
 //
-// A jump leads to plusGap of a counter. That function never decreases, so wherever the tokens continue
-// above all earlier ones, the IDs do too.
+// When the token counter jumps, the session IDs jump to plusGap of its new value. plusGap is monotonic,
+// so whenever the tokens continue above all earlier ones, the IDs do too.
 
 const (
-	// fullGap fits above the token of every plausible clock, and leaves more than 3e14 IDs.
+	// fullGap is the usual size of the gap. Added to the token of any plausible clock reading, it
+	// leaves more than 3e14 IDs below 2^53.
 	fullGap = 1 << 48
 	// exactLimit is where a float64 stops holding every integer.
 	exactLimit = 1 << 53

@@ -2,15 +2,17 @@ package core
 
 import "time"
 
-// Age alone cannot tell a hung job from an elected leader: both hold their lock for days. The other
-// clients differ. A leader's rivals wait in the queue, but each later run of a job tries the lock and
-// gives up. So a hold remembers when it last made a try fail. No decision depends on that.
+// This file measures how long locks have been held, to find hung jobs. Age alone cannot tell a hung job
+// from an application's elected leader: both hold their lock for days. But their rivals differ. A
+// leader's rivals wait in the queue, whereas each later run of a job makes a try (an acquire that must
+// not wait) and gives up. So a hold remembers when it last made a try fail. No decision depends on
+// that.
 
 const (
 	// minBlockingAge keeps ordinary contention from writing to holds.
 	minBlockingAge = uint64(time.Second)
-	// blockingMemory is how long a failed try counts. It spans two runs of a daily job, and lets an
-	// alert end that one stray try of a leader's lock has raised.
+	// blockingMemory is how long a failed try counts. It spans two runs of a daily job, but is finite,
+	// so that an alert raised by one stray try of a leader's lock eventually ends.
 	blockingMemory = uint64(25 * time.Hour)
 )
 
@@ -23,7 +25,8 @@ type Ages struct {
 	Hold uint64 // of the oldest hold that is not kept, or 0
 	Kept uint64 // of the oldest kept hold, or 0
 	Wait uint64 // of the oldest waiter, or 0
-	// Blocking is the age at which an open-ended hold last made a try fail, or 0 if none has lately.
+	// Blocking is the age that a hold without a deadline had when it last made a try fail, or 0 if none
+	// has done so within blockingMemory.
 	Blocking uint64
 }
 
@@ -62,8 +65,9 @@ func (c *Core) agesOf(l *lock) Ages {
 	return ages
 }
 
-// blockingHold returns Ages.Blocking, and the hold that has it. In a named pool, any hold can be the
-// newest one that a selector matches.
+// blockingHold returns Ages.Blocking, and the hold that has it. A failed try is recorded on the newest
+// hold that blocked it. In a named pool that can be any hold, depending on the try's selector, so all
+// are examined.
 func (c *Core) blockingHold(l *lock) (blocking *hold, age uint64) {
 	consider := func(h *hold) {
 		at := h.options.get().blockedAt
@@ -103,8 +107,8 @@ func (c *Core) openEndedHold(l *lock) *hold {
 	return l.holds.Last
 }
 
-// openEndedHoldFor is openEndedHold, but in a named pool it counts only the holds whose slots the
-// acquire could use.
+// openEndedHoldFor returns the newest hold that blocks an acquire, or nil if that hold will end by
+// itself. In a named pool it considers only the holds whose slots the acquire could use.
 func (c *Core) openEndedHoldFor(l *lock, asked *acquireOptions) (newest *hold) {
 	if l == nil || c.namedOf(l.name) == nil {
 		return c.openEndedHold(l)

@@ -12,14 +12,14 @@ import (
 	"dlm/core/internal/request"
 )
 
-// A Browse is answered as if the cluster had only the locks that the caller may read. That includes
-// where an answer ends: only readable records count against a limit, or else a short page would reveal
-// the others.
+// A Browse is the read behind the web page. It is answered as if the cluster had only the locks that
+// the caller may read. That includes where an answer ends: only readable records count against a limit,
+// or else a short page would reveal the others.
 
 // maxBrowsed limits the locks, holds and waiters that a Browse examines besides those that it returns.
 const maxBrowsed = 200_000
 
-// maxQueues limits the ranking by the number of waiters.
+// maxQueues is the maximum number of locks in the overview's list of the longest queues.
 const maxQueues = 10
 
 // browser answers one Browse.
@@ -27,7 +27,7 @@ type browser struct {
 	c        *Core
 	caller   string
 	readable container.NameSet
-	parties  int // see Browse.parties
+	parties  int // how many holders, and as many waiters, to list of each lock; 0 = as in ListLocks
 	budget   int // what is left of maxBrowsed
 	answer   *dlmv1.ReadAnswer
 
@@ -154,8 +154,8 @@ func rank[T any](first []T, n int, item T, order func(x, y T) int) []T {
 
 func longestWaitFirst(x, y *lock) int { return cmp.Compare(x.waiters.First.id, y.waiters.First.id) }
 
-// longestQueueFirst breaks ties in the reverse order of longestWaitFirst. Otherwise the standbys of
-// leader elections would fill both rankings.
+// longestQueueFirst breaks ties in the reverse order of longestWaitFirst. Otherwise the locks of
+// applications' leader elections, whose standby candidates wait indefinitely, would fill both rankings.
 func longestQueueFirst(x, y *lock) int {
 	return cmp.Or(cmp.Compare(y.waiters.Len, x.waiters.Len), longestWaitFirst(y, x))
 }
@@ -184,8 +184,8 @@ func (b *browser) addContended(names container.NameSet, waits, queues int) {
 	b.addLocks(slices.Values(byWait), waits)
 }
 
-// addStuck counts the stuck holds, and lists the newest n. The oldest are often elected leaders whose
-// rivals poll.
+// addStuck counts the stuck holds (see index_stuck.go), and lists the newest n. The oldest are often
+// harmless: an application's elected leader whose rivals poll the lock.
 func (b *browser) addStuck(names container.NameSet, n int) {
 	out, bytes := b.answer.Browse, 0
 	var newest []*hold

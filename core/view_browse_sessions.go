@@ -31,12 +31,14 @@ func (u lockUse) countIn(info *dlmv1.SessionInfo) {
 	}
 }
 
-// sessionName has only what the description of a lock tells about a session.
+// sessionName returns a session's ID, label and client name, which the description of a lock reveals
+// too.
 func sessionName(s *session) *dlmv1.SessionInfo {
 	return &dlmv1.SessionInfo{Session: s.id, Label: s.label, Who: permission.ClientName(s.who)}
 }
 
-// readableUses iterates over the waits and then the holds of the readable locks, within the budget.
+// readableUses iterates over the waits and then the holds of the readable locks, until browser.budget
+// is used up.
 func (b *browser) readableUses(yield func(lockUse) bool) {
 	t := &b.c.locks
 	for l := range t.contended.In(b.readable) {
@@ -172,7 +174,8 @@ func (b *browser) addUses(uses iter.Seq[lockUse]) {
 	}
 }
 
-// position returns a waiter's place in its queue, from 1, or 0 if the budget ends before it.
+// position returns a waiter's place in its queue, from 1, or 0 if browser.budget is used up before the
+// waiter is reached.
 func (b *browser) position(of *waiter) (n uint64) {
 	for w := range b.c.servingOrder(of.lock) {
 		if !b.examine() {

@@ -9,7 +9,8 @@ import (
 // explanation has an obstacle for each lock at which that is not so. Only the next waiter can hold up a
 // queue, so an obstacle describes two waiters at most, however long the queue is.
 //
-// Nothing in an explanation depends on a lock that the caller may not read, not even where it ends.
+// Nothing in an explanation depends on a lock that the caller may not read, not even the point at which
+// the explanation is truncated.
 
 const (
 	maxExplainedWaiters = 100 // of a GetLock
@@ -62,7 +63,8 @@ func (e *explainer) explain(w *waiter) *dlmv1.WaitExplanation {
 	return why
 }
 
-// readableParts returns w and then the other readable parts of its acquire, and whether it has more.
+// readableParts returns w, and then the waiters that its acquire has at other locks that the caller may
+// read. hidden reports whether it also waits for a lock that the caller may not read.
 func (e *explainer) readableParts(w *waiter) (parts []*waiter, hidden bool) {
 	parts = append(parts, w)
 	for part := range e.c.parts(w) {
@@ -95,7 +97,7 @@ func (e *explainer) obstacle(w *waiter) *dlmv1.Obstacle {
 		o.Behind = e.c.waiterInfo(next)
 		o.OnlyBehind = available
 		o.MissingSlotsAhead = ahead.missingSlots
-		e.steps -= int(o.Behind.Together) // waiterInfo has scanned them
+		e.steps -= int(o.Behind.Together) // waiterInfo has visited each part of that acquire
 	} else if available {
 		return nil
 	}
@@ -108,7 +110,7 @@ type shortfall struct {
 	allHolds     bool   // every hold is in the way,
 	except       uint64 // but for the one with this token, which the waiter upgrades
 	slotsBelow   uint64 // the holds of a pool's slots in service below this number are in the way
-	missingSlots uint64 // see Obstacle.missing_slots
+	missingSlots uint64 // how many more slots would have to be in service
 
 	named *inventory.Set // the holds of these slots of a named pool are in the way
 }
@@ -127,7 +129,8 @@ func (e *explainer) shortfallOf(w *waiter) (s shortfall) {
 	}
 	weight, below := w.options.weight, w.options.permits
 	s.missingSlots = p.missingSlots(w)
-	e.spend(min(int(p.size), len(c.takenSlots(l))+len(p.disabled)+int(min(weight, p.size)))) // for compatible
+	// Charge the cost of the call of c.compatible below.
+	e.spend(min(int(p.size), len(c.takenSlots(l))+len(p.disabled)+int(min(weight, p.size))))
 	switch h := c.locks.anyHold(l); {
 	case h != nil && h.mode == dlmv1.Mode_MODE_EXCLUSIVE:
 		s.allHolds = true
@@ -170,8 +173,8 @@ func (s shortfall) holdCount(all int) int {
 	return all
 }
 
-// nameHolders lists the oldest holds that are in the way of either waiter, and counts the others. Only
-// in a pool does it have to look at them all.
+// nameHolders lists the oldest holds that are in the way of the explained waiter (own) or of the waiter
+// ahead of it (ahead), and counts the others. Only in a pool does it have to look at them all.
 func (e *explainer) nameHolders(o *dlmv1.Obstacle, l *lock, own, ahead shortfall) {
 	all, p := e.c.locks.holdCount(l), e.c.pools.find(l.name)
 	count := max(own.holdCount(all), ahead.holdCount(all))
@@ -194,7 +197,8 @@ func (e *explainer) nameHolders(o *dlmv1.Obstacle, l *lock, own, ahead shortfall
 	}
 }
 
-// explainListed explains the waiters that a GetLock asks for, in its answer.
+// explainListed adds to the answer of a GetLock an explanation for each listed waiter that the read
+// asks about.
 func (e *explainer) explainListed(info *dlmv1.LockInfo, op *dlmv1.GetLock) {
 	if len(info.Waiters) == 0 {
 		return

@@ -59,7 +59,8 @@ func (c *Core) lockHeader(name string, l *lock) (info *dlmv1.LockInfo, size int)
 	return info, size
 }
 
-// briefLockInfo is lockInfo with at most n holders and n waiters, the next to be served first.
+// briefLockInfo describes a lock with at most n holders and n waiters. The waiter that is served next
+// comes first.
 func (c *Core) briefLockInfo(l *lock, n int) (info *dlmv1.LockInfo, size int) {
 	info, size = c.lockHeader(l.name, l)
 	for h := range c.locks.allHolds(l) {
@@ -83,7 +84,7 @@ func (c *Core) briefLockInfo(l *lock, n int) (info *dlmv1.LockInfo, size int) {
 	return info, size
 }
 
-// servingOrder iterates over a lock's waiters in the order in which they get their turn.
+// servingOrder iterates over a lock's waiters in the order in which they are served.
 func (c *Core) servingOrder(l *lock) iter.Seq[*waiter] {
 	return func(yield func(*waiter) bool) {
 		next := c.nextWaiter(l)

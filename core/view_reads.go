@@ -47,7 +47,8 @@ func (c *Core) Read(r *dlmv1.Read) *dlmv1.ReadAnswer {
 	return c.readVisible(r, func(string) bool { return true })
 }
 
-// readVisible is Read, but a filtered listing or an explanation has only the visible names.
+// readVisible answers a read. Its listings of pools and of the history, and its explanations of waits,
+// include only the names for which visible is true.
 func (c *Core) readVisible(r *dlmv1.Read, visible func(name string) bool) *dlmv1.ReadAnswer {
 	a := c.readAnswer(r)
 	f := checkReadEncoding(r)
@@ -236,8 +237,9 @@ func (c *Core) checkToken(a *dlmv1.ReadAnswer, op *dlmv1.CheckToken) reject.Reje
 	return reject.Rejection{}
 }
 
-// fileInfo describes a file. Its ID depends on the cluster's, because a restored cluster numbers its
-// files as the old one did, and appends other bytes to them.
+// fileInfo describes a file. The reported ID depends on the cluster's ID, so that a reader notices a
+// restore: the restored cluster numbers its files as the old one did, but may append different bytes to
+// them.
 func (c *Core) fileInfo(f *file) *dlmv1.FileInfo {
 	id := binary.BigEndian.Uint64(c.clusterID[:]) + f.ID
 	return &dlmv1.FileInfo{File: f.Name, Lock: f.Lock, Length: f.Length, Checksum: f.CRC, Id: id}

@@ -7,10 +7,11 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// This file words why a try or a wait has failed, once for all clients. A lookup by the client would
-// double the requests, and could name a later holder. The text names only the acquire's own locks, and
-// no value. The permission to acquire a lock includes that to read it, and a waiter that loses it is
-// rejected at once.
+// This file writes the text that says why a try (an acquire that must not wait) or a wait has failed.
+// If clients looked that up instead, it would double their requests, and could name a later holder. The
+// text names only the acquire's own locks, and never a hold's value. So it reveals nothing secret: the
+// permission to acquire a lock includes the permission to read it, and a waiter that loses its
+// permission is rejected at once.
 //
 // The text is stored with the response, so snapshots contain it, although the Hash leaves it out. A new
 // text depends on the entry's version, so that an older entry replays with the text that it had.
@@ -95,7 +96,7 @@ func (c *Core) holdInTheWay(w *waiter) *hold {
 	return nil
 }
 
-// waiterAhead returns the waiter whose turn comes first, or nil.
+// waiterAhead returns a waiter that must be served before w, or nil.
 func (c *Core) waiterAhead(w *waiter) *waiter {
 	if n := c.namedOf(w.lock.name); n != nil {
 		d := w.options.demand()
@@ -191,7 +192,8 @@ func appendSession(b []byte, s *session) []byte {
 	return strconv.AppendQuote(b, cutText(s.label, maxQuotedLabel))
 }
 
-// timeUntil allows for a deadline that has passed in this entry, but is handled after the wait timeout.
+// timeUntil returns the time left until a deadline. That is 0 for a deadline that has passed in this
+// entry, but whose timer fires after that of the wait timeout.
 func (c *Core) timeUntil(deadline uint64) uint64 { return deadline - min(deadline, c.now) }
 
 // appendSpan appends whole seconds, or milliseconds for a shorter time.

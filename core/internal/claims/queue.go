@@ -1,8 +1,9 @@
 // Package claims orders the waiters of a pool with named slots.
 //
-// A waiter claims all slots in service that it matches, unless they are too few for it. An exclusive
-// waiter claims everything. Nobody gets a slot that an older waiter claims. So the oldest waiter with
-// claims waits only for holders and cannot starve, and it delays nobody who wants other slots.
+// A waiter claims (reserves) all slots in service that it matches, unless they are fewer than it needs.
+// An exclusive waiter claims everything. Nobody gets a slot that an older waiter claims. So the oldest
+// waiter with claims waits only for holders and cannot starve, and it delays nobody who wants other
+// slots.
 //
 // Waiters with the same Demand form a group. A group's oldest waiter claims all that the others could
 // get, so each decision looks at one waiter for each group, however long the queue is.
@@ -20,11 +21,12 @@ import (
 // Demand is what an acquire asks of a pool. The zero value is an exclusive acquire.
 type Demand struct {
 	Selector inventory.Selector
-	Below    uint64 // bounds the numbers of its slots
-	Weight   uint64
+	Below    uint64 // it accepts only slots whose numbers are below this
+	Weight   uint64 // how many slots it needs; 0 if it is exclusive
 }
 
-// Everything is what an exclusive acquire matches and claims. It is not empty, even in a paused pool.
+// Everything returns the slots that an exclusive acquire matches and claims. The set is not empty, even
+// if no slot is in service.
 func Everything() inventory.Set { return inventory.Below(inventory.MaxSlots) }
 
 // Exclusive reports whether the acquire takes the whole pool.
@@ -47,7 +49,8 @@ type Queue[W any] struct {
 	byDemand map[Demand]*group[W]
 	byID     map[uint64]*member[W]
 
-	// One acquire asks for its matches several times, and a selector costs a step for each slot.
+	// These cache the last result of Matches. One acquire needs it several times, and evaluating a
+	// selector costs a step for each slot.
 	recent        Demand // never an exclusive one
 	recentMatches inventory.Set
 }
@@ -80,7 +83,7 @@ func NewQueue[W any](v *inventory.Inventory, inService inventory.Set) *Queue[W] 
 // InService returns the slots that can be granted.
 func (q *Queue[W]) InService() inventory.Set { return q.inService }
 
-// SetInService changes those slots, and with them the claims.
+// SetInService changes the slots that can be granted, and recomputes the claims.
 func (q *Queue[W]) SetInService(slots inventory.Set) {
 	q.inService = slots
 	for _, g := range q.groups {
@@ -125,7 +128,8 @@ func (q *Queue[W]) Shortages() iter.Seq2[Demand, int] {
 	}
 }
 
-// Matches is Demand.Matches, but quicker for a demand that has a waiter.
+// Matches returns the slots that a demand accepts, in service or not. It uses a stored result if it
+// can.
 func (q *Queue[W]) Matches(d Demand) inventory.Set {
 	if g := q.byDemand[d]; g != nil {
 		return g.matches
@@ -172,7 +176,8 @@ func (q *Queue[W]) Remove(id uint64) {
 	}
 }
 
-// olderGroups counts the groups that have a waiter before an ID. The ID 0 is an acquire that arrives.
+// olderGroups counts the groups whose oldest waiter has an ID below id. The ID 0 stands for a new
+// acquire, which is younger than all waiters.
 func (q *Queue[W]) olderGroups(id uint64) int {
 	if id == 0 {
 		return len(q.groups)
@@ -183,7 +188,8 @@ func (q *Queue[W]) olderGroups(id uint64) int {
 	return n
 }
 
-// ClaimedBefore returns what the waiters before an ID claim. The ID 0 is an acquire that arrives.
+// ClaimedBefore returns the slots that the waiters with IDs below id claim. The ID 0 stands for a new
+// acquire, which is younger than all waiters.
 func (q *Queue[W]) ClaimedBefore(id uint64) (claimed inventory.Set) {
 	for _, g := range q.groups[:q.olderGroups(id)] {
 		claimed = claimed.Or(g.claims)
@@ -191,7 +197,8 @@ func (q *Queue[W]) ClaimedBefore(id uint64) (claimed inventory.Set) {
 	return claimed
 }
 
-// MatchedBefore is like ClaimedBefore, for what they match.
+// MatchedBefore returns the slots that the waiters with IDs below id match, or that any waiter matches
+// if id is 0.
 func (q *Queue[W]) MatchedBefore(id uint64) (matched inventory.Set) {
 	for _, g := range q.groups[:q.olderGroups(id)] {
 		matched = matched.Or(g.matches)

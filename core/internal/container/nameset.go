@@ -30,7 +30,8 @@ func PatternRange(pattern string) NameRange {
 	return NameRange{pattern, pattern + pastName}
 }
 
-// Outermost drops the ranges that lie within others. Those of two patterns never overlap in part.
+// Outermost drops the ranges that lie within others. The ranges of two patterns are always either
+// nested or disjoint, so the result has no overlaps.
 func Outermost(ranges []NameRange) (set NameSet) {
 	slices.SortFunc(ranges, func(a, b NameRange) int {
 		return cmp.Or(strings.Compare(a.From, b.From), strings.Compare(b.To, a.To))

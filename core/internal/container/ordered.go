@@ -10,7 +10,7 @@ type Ordered[T any, N Namer[T]] struct {
 	SortedIndex[T, string, byName[T, N]]
 }
 
-// Namer returns a record's name. Like a Linker, it is an empty struct.
+// Namer returns a record's name. Implementations are empty structs.
 type Namer[T any] interface{ Name(item *T) string }
 
 type byName[T any, N Namer[T]] struct{}

@@ -19,7 +19,7 @@ type SortedIndex[T, K any, O SortOrder[T, K]] struct {
 	spare  *block[T] // the last emptied block, so that adding and removing one record does not allocate
 }
 
-// SortOrder defines the records' keys and their order. Like a Linker, it is an empty struct.
+// SortOrder defines the records' keys and their order. Implementations are empty structs.
 type SortOrder[T, K any] interface {
 	Key(item *T) K
 	Compare(item *T, key K) int

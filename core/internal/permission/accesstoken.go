@@ -25,7 +25,8 @@ type AccessToken struct {
 }
 
 // AccessTokens are the tokens of one version of the permissions. They are safe for concurrent use.
-// Package core exports this type, so what only core may call is a method of Table.
+// Package core exports this type, so the functions that only core may call are methods of Table
+// instead.
 type AccessTokens struct {
 	byID  map[string]*AccessToken
 	order []*AccessToken // in the order of their lines
@@ -65,13 +66,14 @@ func (t *AccessTokens) Expired(token string, unixMillis uint64) bool {
 	return t != nil && HasPassed(t.expiry(TokenIDOf(t.Caller(token))), unixMillis)
 }
 
-// An ExpiringToken is an access token that has a date and is not withdrawn.
+// An ExpiringToken is an access token that has an expiry date and is not withdrawn.
 type ExpiringToken struct {
 	Who, ID string
 	Expires uint64 // in Unix seconds
 }
 
-// Expiring lists those tokens, in the order of their lines.
+// Expiring lists the tokens that have an expiry date and are not withdrawn, in the order of their
+// lines.
 func (t *AccessTokens) Expiring() (all []ExpiringToken) {
 	if t == nil {
 		return nil

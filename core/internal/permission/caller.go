@@ -7,9 +7,9 @@ import (
 )
 
 // A caller (Batch.callers) names a client and its credential. With a certificate it is just the
-// client's name. With a token it is the name, a zero byte and the token's ID. The server resolves a
-// token to a caller before logging a request. Whether the token is still valid is decided when the
-// request is applied.
+// client's name. With an access token or a JWT, both called tokens here, it is the name, a zero byte
+// and the token's ID. The server resolves a token to a caller before logging a request. Whether the
+// token is still valid is decided when the request is applied.
 
 const (
 	TokenIDDigits   = 16

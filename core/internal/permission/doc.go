@@ -9,7 +9,7 @@
 //	@deploy = ci spiffe://example.org/deployer      a role and its clients
 //	@deploy  acquire,append  deploy/* "a name"      a rule: who may do what to which locks and files
 //	alice    operate
-//	*        read            public/*               * is every authenticated client but a workload
+//	*        read            public/*               * is every authenticated client without a JWT
 //	@oidc:ci:repo:acme/*  acquire  build/*          see workload.go
 //	ci       quota           locks=100              see core/access_quota.go
 //	ci       token           HASH                   see accesstoken.go

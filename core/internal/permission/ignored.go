@@ -8,8 +8,9 @@ import (
 	"dlm/internal/acl"
 )
 
-// IgnoredQuotas returns the limits of a text that apply to no client, because earlier lines set other
-// values for all of them. Those that the current text ignores too are marked as in force.
+// IgnoredQuotas returns the quota settings in text that apply to no client, because earlier lines set
+// other values for all clients that they name. Problem.InForce is set for those that are also ignored
+// in current, the text in force.
 func IgnoredQuotas(text, current string) (all []acl.Problem) {
 	before := map[string]bool{}
 	for _, q := range ignoredLimits(current) {
@@ -25,12 +26,12 @@ func IgnoredQuotas(text, current string) (all []acl.Problem) {
 
 type ignoredLimit struct {
 	line      int
-	setting   string // such as locks=1
-	statement string // the subject and the setting
-	winner    QuotaLimit
+	setting   string     // such as locks=1
+	statement string     // the subject and the setting
+	winner    QuotaLimit // the earlier setting that applies instead
 }
 
-// ignoredLimits returns nothing for an invalid text.
+// ignoredLimits returns the quota settings that apply to no client, or nothing if the text is invalid.
 func ignoredLimits(text string) (all []ignoredLimit) {
 	t, problem := Parse(text)
 	if problem != "" {

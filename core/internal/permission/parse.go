@@ -11,8 +11,8 @@ import (
 	"dlm/internal/acl"
 )
 
-// version7 is the batch version that adds workloads, dates of tokens and the pools permission; see
-// core/version.go.
+// version7 is the batch version that adds workloads (see workload.go), expiry dates of access tokens
+// and the pools permission; see core/version.go.
 const version7 = 7
 
 // Parse parses the text, or describes its first problem. It must accept whatever it has
@@ -21,7 +21,7 @@ func Parse(text string) (t Table, problem string) {
 	return ParseIn(math.MaxUint64, text)
 }
 
-// ParseIn accepts only the syntax of a batch version.
+// ParseIn parses the text like Parse, but accepts only the syntax that the given batch version has.
 func ParseIn(version uint64, text string) (t Table, problem string) {
 	t.clients, t.Tokens.byID = map[string]*principal{}, map[string]*AccessToken{}
 	t.workloads = workloadTable{exact: map[string]*principal{}, prefixes: map[string]*principal{}}
@@ -57,7 +57,7 @@ type permissionParser struct {
 	version     uint64
 	table       *Table
 	clients     []*principal // table.clients and table.workloads, in the order of the text
-	workloads   []string     // the names and prefixes of the latter
+	workloads   []string     // the workloads' names and prefixes, in the order of the text
 	roles       map[string]*subject
 	memberships map[membership]bool
 }
@@ -108,7 +108,8 @@ func (p *permissionParser) parse(text string) (line int, problem string) {
 
 func isRole(name string) bool { return strings.HasPrefix(name, "@") }
 
-// namesWorkload is false for a role, whatever its name: a stored text must keep its meaning.
+// namesWorkload reports whether a name is that of a workload. It is false for a defined role, even one
+// whose name looks like a workload's, because a stored text must keep its meaning.
 func (p *permissionParser) namesWorkload(name string) bool {
 	return acl.IsWorkload(name) && p.roles[name] == nil
 }
@@ -274,8 +275,8 @@ func (p *permissionParser) addToken(who string, args []string, expires uint64) (
 	return ""
 }
 
-// expiryOf returns the date of a token line, or 0. It cannot fail, because a stored text may have any
-// comment. Core rejects an invalid date only in a new text.
+// expiryOf returns the expiry date in the comment of a token line, or 0. It cannot fail, because a
+// stored text may have any comment. Core rejects an invalid date only in a new text.
 func (p *permissionParser) expiryOf(l acl.Line) uint64 {
 	expires, err := l.Expiry()
 	if err != nil && p.table.InvalidExpiry == "" {

@@ -67,7 +67,7 @@ type Table struct {
 	hasQuotas bool
 	Tokens    AccessTokens
 
-	InvalidExpiry string // the problem of the first date that is ignored
+	InvalidExpiry string // describes the first invalid expiry date, which is ignored; or ""
 }
 
 // IdentityMatters reports whether clients may be treated differently.
@@ -79,8 +79,8 @@ type subject struct {
 	quota Quota
 }
 
-// principal is a client, or a prefix of workloads, that the text names. Its quota includes those of
-// its roles, of wider prefixes and of *.
+// principal is a client, or a prefix of workloads' names (see workload.go), that the text names. Its
+// quota includes those of its roles, of wider prefixes and of *.
 type principal struct {
 	subject
 	roles []*subject
@@ -109,7 +109,7 @@ func (r *rule) allows(n Need) bool {
 	})
 }
 
-// principalOf returns nil if the text does not name the caller.
+// principalOf returns the caller's principal, or nil if the text does not name the caller.
 func (t *Table) principalOf(caller string) *principal {
 	if IsWorkload(caller) {
 		return t.workloads.find(ClientName(caller))

@@ -12,7 +12,8 @@ import (
 //	name                      token ID
 //
 // The ID, not the name, makes a caller a workload, so no certificate can pass for one. A public issuer
-// signs tokens for strangers. A workload therefore has only the permissions that name its issuer.
+// signs JWTs for anyone who has an account there. So rules for * do not cover a workload: it has only
+// the permissions that name its issuer.
 
 const JWTIDPrefix = "jwt:"
 
@@ -23,7 +24,7 @@ func SameClient(a, b string) bool {
 	return ClientName(a) == ClientName(b) && IsWorkload(a) == IsWorkload(b)
 }
 
-// JWTExpiry returns the expiry in a JWTID.
+// JWTExpiry returns the expiry in a JWT's token ID, in Unix seconds.
 func JWTExpiry(id string) uint64 {
 	_, digits, _ := strings.Cut(id, "@")
 	seconds, _ := strconv.ParseUint(digits, 10, 64)
