@@ -2,21 +2,23 @@ package acl
 
 import "time"
 
-// A Diff is what replacing one text by another changes. Comments and spacing do not count.
+// A Diff lists the differences between two texts of permissions. Its tokens are access tokens. Comments
+// and spacing do not count.
 type Diff struct {
 	Removed, Added []Line // other than tokens
 
 	NewTokens []Token // valid, and not listed before
-	Withdrawn []Token // valid before, and marked now
+	Withdrawn []Token // valid before, and withdrawn now
 	Dropped   []Token // valid before, and not listed now
 	Revived   []Token // withdrawn before, and valid now
 	Forgotten []Token // withdrawn before, and not listed now
 
-	// Reordered is set if quotas that both texts have come in another order. The first one applies.
+	// Reordered is set if quotas that both texts have come in another order. The order matters, because
+	// a client gets the first quota that covers it.
 	Reordered bool
 }
 
-// Compare returns what changes from the text before to the text after.
+// Compare returns the differences between an old text and a new one.
 func Compare(before, after string) (d Diff) {
 	var quotasBefore, quotasAfter string
 	d.Removed, quotasBefore = missing(before, after)
@@ -77,8 +79,8 @@ func CompareDates(before, after string) (all []NewDate) {
 	return all
 }
 
-// LostExpiries returns the tokens that have an expiry before, and are valid without one after, under
-// any name.
+// LostExpiries returns the tokens that expire in the old text, but are valid without an expiry in the
+// new one, even under another client's name.
 func LostExpiries(before, after string) (all []Token) {
 	_, old := tokens(before)
 	is, _ := tokens(after)

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// ExpiryMark precedes a token's date in the comment of its line. Nowhere else would released clients
-// keep it: they refuse a longer hash, take a further word for "withdrawn", and drop a further line.
+// ExpiryMark precedes an access token's expiry date in the comment of its line. The date is in a
+// comment because released clients would not preserve it anywhere else: they refuse a longer hash, read
+// an extra word as "withdrawn", and drop an extra line.
 const ExpiryMark = "@expires="
 
 // Expiry returns the date of a token line, or zero if it has none.

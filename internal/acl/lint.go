@@ -10,13 +10,15 @@ import (
 	"dlm/internal/jwttext"
 )
 
-// The parser takes any word for a name, and must go on doing so for stored permissions. So "ci,bob"
-// is one client, and "// was: *" allows three more locks. Lint finds such lines before they are stored.
+// The parser takes any word for a name, and must go on doing so for stored permissions. So it reads
+// "ci,bob" as one client, and a would-be comment "// was: *" after a rule as three more lock names.
+// Lint finds such lines before they are stored.
 
 // Verbs are the permissions.
 var Verbs = []string{"acquire", "share", "read", "append", "revoke", "pools", "operate"}
 
-// LineFeeds makes a line feed of every line end: the parser would take a lone CR for a space.
+// LineFeeds converts every line ending to a line feed, because the parser would take a lone CR for a
+// space.
 func LineFeeds(text string) string {
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 }
@@ -64,7 +66,8 @@ func (l Line) problem() string {
 		return l.Err.Error()
 	}
 	for i, r := range l.Text {
-		// In a comment only what may look like the end of the line matters, or acts on a terminal.
+		// In a comment, only control characters and line separators matter: they may look like the end
+		// of the line, or act on a terminal.
 		hidden := unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp) || i < l.wordEnd && !unicode.IsPrint(r)
 		if hidden && r != '\t' && r != '\r' {
 			return fmt.Sprintf(`invisible character %U; use plain spaces and line ends, or "\u%04x" in a quoted name`, r, r)
@@ -96,7 +99,8 @@ func (l Line) problem() string {
 	return ""
 }
 
-// workloadProblem checks the word i, which names a workload or a prefix of such names.
+// workloadProblem checks the word i, which names a workload (a client with a JWT) or a prefix of such
+// names.
 func (l Line) workloadProblem(i int) string {
 	if i == 0 && (l.is("=") || l.is("token")) {
 		return "names that start with " + WorkloadPrefix + " are reserved for the subjects of JWTs"

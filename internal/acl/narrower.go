@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// NarrowerThanEverybody returns the rules that a text adds beside an unchanged [Everybody], although that
-// line already allows their clients as much. Rules only add, so these restrict nobody.
+// NarrowerThanEverybody returns the rules that the new text adds while it keeps the rule [Everybody],
+// which already allows their clients as much. Their author probably meant to restrict those clients,
+// but a rule can only add permissions.
 func NarrowerThanEverybody(before, after string) (narrower []Line) {
 	if !AllowsEverybody(before) || !AllowsEverybody(after) {
 		return nil

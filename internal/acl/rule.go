@@ -10,14 +10,15 @@ import (
 	"dlm/internal/shell"
 )
 
-// These stand in a command for the words that its reader has to fill in.
+// These are placeholders in a suggested command, for the words that the user has to fill in.
 const (
 	AnyName   = "NAME"
 	anyClient = "WHO"
 )
 
-// AddCommand returns the shell command that adds a rule. Clients choose these words and operators paste
-// the command, so a word that could hide something, or that would stand for other clients, is left out.
+// AddCommand returns the shell command that adds a rule. The names come from clients, and an operator
+// will paste the command. So a name that could hide something, or that would cover other clients, is
+// replaced by a placeholder.
 func AddCommand(who, permissions string, names ...string) string {
 	isGroup := strings.Contains(who, "*") || strings.HasPrefix(who, "@") && !IsWorkload(who)
 	if isGroup || !isPlain(who) {
@@ -37,13 +38,14 @@ func AddCommand(who, permissions string, names ...string) string {
 	return "dlm rights add " + strings.Join(words, " ")
 }
 
-// isPlain reports whether a word shows as it is, and means the same in quotes in every common shell.
+// isPlain reports whether a word is printable, and means the same in quotes in every common shell.
 func isPlain(word string) bool {
 	risky := func(r rune) bool { return !strconv.IsPrint(r) || r == '\'' || r == '\\' }
 	return word != "" && !strings.ContainsFunc(word, risky)
 }
 
-// argument quotes a word for the shell, and first for [Rule] if it looks like a mistake.
+// argument quotes a word for the shell. If [Rule] would reject the word as a likely typo, it first adds
+// double quotes, which make Rule take it literally.
 func argument(word string, isLock bool) string {
 	if typoIn(word, isLock) != "" {
 		word = strconv.Quote(word)
@@ -71,7 +73,7 @@ func Rule(args ...string) (string, error) {
 	return rule, nil
 }
 
-// Add returns a text with those rules at its end that it does not have yet.
+// Add appends to text each line of rules that it does not contain yet.
 func Add(text, rules string) string {
 	present := statements(text)
 	for _, l := range Lines(rules) {
@@ -91,7 +93,7 @@ func FirstRules(who string) string {
 	return fmt.Sprintf("%s operate\n%[1]s acquire,append *\n", Quote(who))
 }
 
-// TokenOwners returns the client of each token that is not withdrawn.
+// TokenOwners returns the client of each access token that is not withdrawn.
 func TokenOwners(text string) (owners []string) {
 	for _, l := range Lines(text) {
 		if t, ok := l.token(); ok && !t.Withdrawn {

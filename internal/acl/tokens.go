@@ -32,8 +32,9 @@ func (t Token) String() string {
 	return text
 }
 
-// Withdraw marks the valid tokens that belong to the client which, or whose hash starts with which
-// and at least 8 digits. why may be empty. It returns the new text and how many it has marked.
+// Withdraw marks valid access tokens as withdrawn. The argument which selects them: it is either a
+// client's name, or at least the first 8 digits of a hash. why is the reason, and may be empty.
+// Withdraw returns the new text and the number of tokens that it has marked.
 func Withdraw(text, which, why string) (string, int) {
 	var lines []string
 	found := 0
@@ -46,7 +47,7 @@ func Withdraw(text, which, why string) (string, int) {
 			if why != "" {
 				mark += " " + strconv.Quote(why)
 			}
-			if strings.HasPrefix(comment, "#") { // after a quote; it would join the mark
+			if strings.HasPrefix(comment, "#") { // right after a quote; it would join "withdrawn"
 				comment = ""
 			}
 			l.Text = l.Text[:l.wordEnd] + mark + comment

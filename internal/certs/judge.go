@@ -97,8 +97,9 @@ func (s *Set) Member(state tls.ConnectionState, now time.Time) (sameCA bool, err
 	return shareRoot(paths, s.paths(now)), nil
 }
 
-// shareRoot compares keys. Names would not do, because two CAs may have the same, and neither would
-// certificates, because a CA may be renewed with its key.
+// shareRoot reports whether a chain in a and a chain in b end in the same CA. It compares public keys.
+// Names would not do, because two CAs may have the same, and neither would certificates, because a CA
+// may be renewed with its key.
 func shareRoot(a, b [][]*x509.Certificate) bool {
 	for _, x := range a {
 		for _, y := range b {
@@ -177,9 +178,10 @@ func subject(c *x509.Certificate) string { return cmp.Or(c.Subject.CommonName, c
 
 func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
-// NameOf returns whom a certificate is for: its first URI, as in SPIFFE, or else its common name,
-// or else its first DNS name. It returns "" for a name that poses as a URI or has control
-// characters: not every CA rejects those, and the lock table ends a client's name with a zero byte.
+// NameOf returns whom a certificate is for: its first URI, as in SPIFFE, or else its common name, or
+// else its first DNS name. It returns "" for a common name or DNS name that looks like a URI or has
+// control characters: not every CA rejects those, and the lock table uses a zero byte to separate a
+// client's name from its credential.
 func NameOf(c *x509.Certificate) string {
 	if len(c.URIs) > 0 {
 		return c.URIs[0].String()

@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// This file checks this process's own certificate and CAs, as opposed to those of its peers.
+
 // ErrUsage is wrapped by the error for a certificate that was issued for another purpose.
 var ErrUsage = errors.New("does not allow this key usage")
 

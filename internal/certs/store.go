@@ -15,7 +15,8 @@ const lookEvery = time.Second
 
 // Store has what the files hold now. It checks them for changes when it is asked, so replacing the
 // files rotates the certificate. While the new files cannot be used, it keeps the previous set and
-// tries again at every check: a key's mode or the time can change without a trace in the stamps.
+// tries again at every check: the key file may become readable, or a certificate valid, without any
+// change in a file's size or modification time.
 //
 // Its methods may be called by any goroutine.
 type Store struct {
@@ -42,7 +43,8 @@ func Open(f Files, tell func(error)) (*Store, error) {
 	})
 }
 
-// OpenServer is Open for a server. tell also gets the set that is in use afterwards.
+// OpenServer reads a server's files. tell is called after each reload, with the set that is then in
+// use, and with nil or the reason why the previous files are still in use.
 func OpenServer(f Files, tell func(*Set, error)) (*Store, error) {
 	return open(f, x509.ExtKeyUsageServerAuth, tell)
 }
@@ -92,7 +94,8 @@ func (s *Store) Now() *Set {
 	return s.set
 }
 
-// look follows symbolic links, so it notices when Kubernetes swaps the directory behind a Secret.
+// look returns the current metadata of the files. It follows symbolic links, so it notices when
+// Kubernetes swaps the directory behind a Secret.
 func (s *Store) look() (stamps []os.FileInfo) {
 	for _, name := range []string{s.files.CA, s.files.Cert, s.files.Key} {
 		info, _ := os.Stat(name) // reading the file gives the error

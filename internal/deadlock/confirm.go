@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// Confirm searches the graph that read returns. If that has a cycle, it reads again after MinAge, or
-// after half the time that ctx has left, and reports only a cycle of waits that have lasted.
+// Confirm calls read for a graph of waits, and searches it. If it has a cycle, Confirm reads again
+// after MinAge, or after half the time that ctx has left if that is shorter. It reports only a cycle
+// whose waits are in both graphs.
 func Confirm(ctx context.Context, read func() (*Graph, error)) (Report, error) {
 	first, err := read()
 	if err != nil || first.Report().Cycle == nil {

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// nearDeadline is how soon a cycle must end by itself to go unreported. Threaded services form many
-// cycles with short timeouts, and no operator would be faster than those.
+// nearDeadline is the time within which a timeout or hold limit must end a cycle for the cycle to go
+// unreported. Threaded services form many cycles with short timeouts, which end before an operator
+// could act.
 const nearDeadline = time.Minute
 
 // horizon is the cluster time up to which a search expects timeouts and hold limits to expire.
@@ -18,8 +19,9 @@ const never horizon = math.MaxUint64
 // includes reports whether a deadline, which is 0 if there is none, expires by the horizon.
 func (h horizon) includes(deadline uint64) bool { return deadline != 0 && deadline <= uint64(h) }
 
-// IncludeDistantDeadlines makes Report also find the cycles that a timeout or hold limit ends, if that
-// is over a minute after the cluster time now. They always have a Doubt.
+// IncludeDistantDeadlines makes Report also find the cycles that a timeout or hold limit will end, if
+// that is more than a minute away. now is the current cluster time. The report of such a cycle always
+// has a Doubt.
 func (g *Graph) IncludeDistantDeadlines(now uint64) {
 	g.now = now
 	g.horizon = horizon(now + uint64(nearDeadline))
@@ -41,7 +43,8 @@ func earliestDeadline(cycle []block) (earliest uint64) {
 	return earliest
 }
 
-// relievingHolds returns the holds whose end may end a block. In a semaphore, any holder's permits help.
+// relievingHolds returns the holds whose end may unblock the wait. In a semaphore, any holder's permits
+// help.
 func (b block) relievingHolds() (holds []*pinnedHold) {
 	blocker, held := b.by.(*pinnedHold)
 	if !held {

@@ -10,9 +10,9 @@ import (
 
 // The search for a deadlock is a function of the listed locks. Apart from sorting, it takes linear time.
 //
-// A wait is stuck if it can never be granted. A hold is pinned if it is not released until a stuck
-// wait ends. The search assumes that all waits are stuck. It frees the first wait of a queue if no
-// pinned hold conflicts with it, and unpins the holds that rested on freed waits, until nothing changes.
+// A wait is stuck if it can never be granted. A hold is pinned if it is not released until a stuck wait
+// ends. The search assumes that all waits are stuck. It frees the first wait of a queue if no pinned
+// hold conflicts with it, and unpins the holds that only freed waits had pinned, until nothing changes.
 // Each remaining wait then depends on another, so following them leads to a cycle.
 //
 // The server does not know which waits pin a hold. Each of pinRules is one guess, and
@@ -59,8 +59,9 @@ type owner struct {
 func (h *Holder) owner() owner { return owner{h.Session, h.Label, h.Who} }
 func (w *Waiter) owner() owner { return owner{w.Session, w.Label, w.Who} }
 
-// process identifies the process of a session. Without a default label, a session is its own.
-// Containers can share a host name and a process ID, so the program counts too.
+// process identifies the process of a session. A session whose label does not name a process (see
+// package label) counts as a process of its own. Containers can share a host name and a process ID, so
+// the program counts too.
 type process struct {
 	who, program, host, pid string
 	session                 uint64
@@ -114,8 +115,8 @@ func (g *Graph) IgnoreYoungWaits(now uint64) {
 // HasLasted reports whether a wait is old enough to be part of a deadlock. It takes cluster times.
 func HasLasted(since, now uint64) bool { return since+uint64(MinAge) <= now }
 
-// waitsBehindOwnHold returns the waits that conflict with a hold of their own session. They are
-// threads that take turns with a lock, so they pin no hold.
+// waitsBehindOwnHold returns the waits that conflict with a hold of their own session. They come from
+// threads of one process that compete for a lock, so they pin no hold.
 func waitsBehindOwnHold(locks []*Lock) map[waitID]bool {
 	behind := map[waitID]bool{}
 	for _, l := range locks {

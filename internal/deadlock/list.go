@@ -5,8 +5,13 @@ import (
 	"slices"
 )
 
-// waitList has the waits that may belong to some holders, such as those of one process. It tells these
-// holds when the waits no longer pin them. Each wait and each hold leaves it once.
+// graph.go defines the terms: a wait is stuck if it can never be granted, and it pins a hold if that
+// hold is not released until the wait ends. A wait competes for a lock if it asks for another hold of
+// it, and is not an upgrade.
+
+// waitList has the waits that may belong to some holders, such as those of one process. It ends the
+// pins of their holds as the search finds that the waits are not stuck. It passes each wait and each
+// pin only once, which keeps the search linear.
 //
 // Only a wait that began during a hold can pin it. The thread of an earlier wait was already blocked
 // at the grant, so it is not the holder.
@@ -15,11 +20,12 @@ type waitList struct {
 	// lastCompeting has the start of the latest wait that competes for each lock.
 	lastCompeting map[string]uint64
 
-	// latest is the index of the latest stuck wait, and other that of the latest one which does not
-	// compete for the same lock. They are -1 if there is none, and only decrease.
+	// latest is the index of the latest stuck wait. other is the index of the latest stuck wait that
+	// does not compete for the lock of waits[latest]. They are -1 if there is none, and only decrease.
 	latest, other int
 
-	// The pins that rest on these waits, by the time of the hold's grant.
+	// The pins that depend on these waits, sorted by the time of the hold's grant. ofAll has those of
+	// pinWhileAll, and ofAny those of pinWhileAny.
 	ofAll       []*pin
 	ofAny       []*pin
 	ofAnyByLock map[string][]*pin // those with pin.exceptOwnLock
@@ -118,7 +124,8 @@ func (l *waitList) begin() {
 	l.findLatest()
 }
 
-// freed ends the pins that rested on a wait with this start, which is no longer stuck.
+// freed is called when a wait that began at the given time is found not to be stuck. It ends the pins
+// that depended on that wait.
 func (l *waitList) freed(since uint64) {
 	for len(l.ofAll) > 0 && l.ofAll[0].granted() <= since {
 		l.ofAll[0].end()
@@ -127,7 +134,8 @@ func (l *waitList) freed(since uint64) {
 	l.findLatest()
 }
 
-// findLatest moves latest and other to stuck waits, and ends the pins of the holds that are newer.
+// findLatest moves l.latest and l.other back to stuck waits, and ends the pins of the holds that were
+// granted after those waits began.
 func (l *waitList) findLatest() {
 	for l.latest >= 0 && !l.waits[l.latest].acquire.stuck {
 		l.latest--

@@ -1,7 +1,7 @@
 package deadlock
 
 // These types have what the search reads of the API's messages, whose fields have the same names.
-// The shared packages import no other folder, so LockOf knows the messages only by their getters.
+// Packages in internal must not import the API, so LockOf knows the messages only by their getters.
 
 // Lock is a lock that has waiters.
 type Lock struct {

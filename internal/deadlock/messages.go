@@ -1,5 +1,8 @@
 package deadlock
 
+// This file converts the API's messages to the types of lock.go. Packages in internal must not import
+// the API, so these interfaces describe the messages by their getters.
+
 type lockMessage[H, W, P any] interface {
 	GetLock() string
 	GetPermits() uint64

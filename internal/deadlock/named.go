@@ -2,9 +2,11 @@ package deadlock
 
 import "dlm/internal/inventory"
 
-// In a named pool, a stuck wait keeps later ones only from the slots that it claims. So each slot that
-// is not pinned moves along the queue, and stops at its first stuck claimant. A wait is clear once enough
-// slots have reached it. No slot moves back, so the search stays linear.
+// This file is the search of graph.go, which defines "stuck" and "pinned", for a named pool. There a
+// stuck wait keeps later ones only from the slots that it claims. So the search offers each slot that
+// no pinned hold has to the waits in queue order, and stops at the first stuck wait that claims it. A
+// wait is clear, that is, not blocked at this lock, once enough slots have reached it. No slot is
+// offered to a wait twice, so the search stays linear.
 
 // claimQueue is the state of a named pool during a search.
 type claimQueue struct {
@@ -24,7 +26,7 @@ func newClaimQueue(q *lockQueue) *claimQueue {
 			claims, lacks = inventory.Below(q.Pool.Size), q.Pool.Size
 		}
 		claims = claims.And(inventory.Below(q.Pool.Size)) // the pool may have grown between two pages
-		if claims.Len() < lacks || lacks == 0 {           // it waits for an operator
+		if claims.Len() < lacks || lacks == 0 {           // it waits for an operator to enable slots
 			claims = inventory.Set{}
 			c.markClear(w)
 		}
@@ -58,7 +60,7 @@ func slotsOf(h *pinnedHold) (slots inventory.Set) {
 	return slots
 }
 
-// serve moves each slot as far as it gets.
+// serve offers each slot that is not pinned to further waits, until a stuck one claims it.
 func (c *claimQueue) serve() {
 	for slot := range inventory.Below(c.Pool.Size).Without(c.pinnedSlots).All() {
 		for c.stoppedAt(slot) == nil && c.reached[slot] < len(c.waits) {
@@ -88,8 +90,8 @@ func (c *claimQueue) stoppedAt(slot int) *wait {
 	return c.waits[place]
 }
 
-// claimant returns an earlier stuck wait that claims a slot of a blocked one. It returns nil if the
-// pinned holds alone leave that too few.
+// claimant returns an earlier stuck wait that claims a slot which the blocked wait w needs. It returns
+// nil if the pinned holds alone leave too few slots for w.
 func (c *claimQueue) claimant(w *wait) *wait {
 	var claimant *wait
 	claimed := uint64(0)

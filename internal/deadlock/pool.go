@@ -6,7 +6,8 @@ import (
 )
 
 // In a pool, a hold blocks a wait only with the slots that the wait could get: those in service and
-// below its bound. A pool has at most 1,000 holds, so the search stays linear.
+// below Waiter.SlotsBelow, if that is set. graph.go defines when a hold is "pinned". A pool has at most
+// 1,000 holds, so the search stays linear.
 
 // needsSlots reports whether only the slots of a pool can keep the wait from its lock.
 func (w *wait) needsSlots() bool {
@@ -17,7 +18,7 @@ func (w *wait) needsSlots() bool {
 func (w *wait) lacksSlots() bool {
 	usable := w.usableBelow(w.queue.Pool.Size)
 	if usable < w.Weight {
-		return false // the pool is paused, so it waits for an operator
+		return false // too few slots are in service, so it waits for an operator
 	}
 	pinned := uint64(0)
 	for _, h := range w.queue.holds {

@@ -29,7 +29,8 @@ const (
 	elsewhereDoubt = "a timeout or hold limit outside this cycle may end it"
 )
 
-// pinRule is one guess at which waits pin a hold.
+// pinRule is one guess at which waits pin a hold, that is, keep its holder from releasing it (see
+// graph.go). doubt is the Report.Doubt of the cycles that it finds.
 type pinRule struct {
 	pin   func(*waitSearch, *pinnedHold)
 	doubt string
@@ -74,7 +75,8 @@ func (r Report) withDeadlineDoubt() Report {
 	return r
 }
 
-// bestCycle returns the cycle of the first rule that leaves no doubt, or else of the first that has one.
+// bestCycle tries pinRules in order. It returns the first cycle without a doubt, or else the first
+// cycle that it found.
 func (g *Graph) bestCycle(h horizon) (best Report) {
 	for _, rule := range pinRules {
 		if best.Cycle != nil && rule.doubt != "" {

@@ -2,7 +2,9 @@ package deadlock
 
 import "slices"
 
-// waitSearch is the search of graph.go under one of its rules.
+// waitSearch is the state of one search, under one of pinRules. A wait is stuck if it can never be
+// granted, and a hold is pinned if it is not released until a stuck wait ends. graph.go describes the
+// algorithm.
 type waitSearch struct {
 	queues   []*lockQueue
 	acquires []*waitingAcquire
@@ -11,9 +13,9 @@ type waitSearch struct {
 	lists     []*waitList
 	bySession map[uint64]*waitList
 	byProcess map[process]*waitList
-	nestedIn  map[uint64]*waitList // by the session of an enclosing command
+	nestedIn  map[uint64]*waitList // waits of commands that run under 'dlm lock', by that outer session
 	libraries map[string]*waitList // of programs that use a library, by host
-	unnamed   map[string]*waitList // of sessions without a default label, by principal
+	unnamed   map[string]*waitList // of sessions whose label names no process, by principal
 }
 
 // lockQueue is a lock during a search.
@@ -147,14 +149,17 @@ func (w *wait) upgrades(h *pinnedHold) bool {
 	return w.Replaces != 0 && w.Replaces == h.Token
 }
 
-// pinCommand is pinByOwnWait for the holds of dlm commands only, which no other thread can release.
+// pinCommand applies pinByOwnWait only to the holds of dlm commands, which have no other thread that
+// could release them.
 func (s *waitSearch) pinCommand(h *pinnedHold) {
 	if _, named := processOf(h); named.Command {
 		s.pinByOwnWait(h)
 	}
 }
 
-// pinByOwnWait pins a hold if a nested command is stuck, or if every wait that may be the holder's own is.
+// pinByOwnWait pins a hold while a command that runs under it has a stuck wait, or while all waits that
+// may be the holder's own are stuck. Those are the waits that its session began during the hold or, if
+// there are none, those of its process.
 func (s *waitSearch) pinByOwnWait(h *pinnedHold) {
 	s.nestedIn[h.Session].pinWhileAny(h, true)
 	own := s.bySession[h.Session]
@@ -172,8 +177,9 @@ func (s *waitSearch) pinByAnyThread(h *pinnedHold) {
 	s.nestedIn[h.Session].pinWhileAny(h, false)
 }
 
-// pinByUnidentified also considers the waits whose labels cannot rule out that they are the holder's.
-// A program that uses a library does not say whether it runs under 'dlm lock'.
+// pinByUnidentified pins a hold like pinByAnyThread, and also by the waits whose labels cannot rule out
+// that they are the holder's. A program that uses a library does not say whether it runs under 'dlm
+// lock'.
 func (s *waitSearch) pinByUnidentified(h *pinnedHold) {
 	s.pinByAnyThread(h)
 	switch _, named := processOf(h); {
@@ -334,7 +340,7 @@ func (w *wait) blockedBy(h *pinnedHold) bool {
 }
 
 // threadsCompete reports whether a process is queued for the lock with which it blocks another process.
-// Its threads then take turns with that lock, as those of a busy server do.
+// Its threads then compete for that lock, as those of a busy server do.
 func (s *waitSearch) threadsCompete(b block) bool {
 	_, held := b.by.(*pinnedHold)
 	blocker, _ := processOf(b.by)

@@ -15,7 +15,8 @@ func Date(unixMillis uint64) string {
 	return time.UnixMilli(int64(unixMillis)).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// Reason returns the code of an EndedHold.End in JSON. The codes of losses are those of errors.
+// Reason returns the code that stands for an EndedHold.End in JSON output. A loss has the same code as
+// the error that reports it.
 func Reason(end fmt.Stringer) string {
 	reason := strings.ToLower(strings.TrimPrefix(end.String(), "END_"))
 	if reason == "revoked" {
@@ -54,7 +55,8 @@ func (e End) String() string {
 		return "given up: the lease was not renewed in time"
 	case e.GivenUp && e.Reason == "hold_limit":
 		return "given up: the hold limit ran out"
-	// The next two are guesses about `dlm lock` without an Ending, which sets a limit to forfeit a lock.
+	// The next two cases are guesses. A `dlm lock` that sends no Ending gives up a lock by setting a
+	// short hold limit, so the record does not say what happened.
 	case e.Exited && e.Reason == "hold_limit":
 		return "out of time: hold limit reached, or the lease was about to expire"
 	case e.Exited && e.Reason == "session_expired":

@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// Edit returns the inventory that has exactly the wanted slots, which must have passed Check.
+// Edit returns a new inventory that has exactly the wanted slots, which must have passed Check.
 //
-// A name keeps its number. New names get, in order, the numbers that were never used, and only then
-// vacant ones. So a client that knows slots by number rarely finds another device behind an old number.
+// A name keeps its number. New names get, in order, the slot numbers that were never used, and only
+// then those of removed slots. So a client that knows slots by number rarely finds another device
+// behind an old number.
 func (v *Inventory) Edit(wanted []Slot) (*Inventory, error) {
 	slots := slices.Clone(wanted)
 	owners := make([]string, MaxSlots)

@@ -16,7 +16,7 @@ type Inventory struct {
 	slots   []Slot // by number; a number without a name is vacant
 	present Set
 	values  index // the names, and the attributes that are not empty
-	numbers index // those of them that a comparison can match, as sortableNumber encodes them
+	numbers index // the numeric values among them, for ">=" and "<", as sortableNumber encodes them
 	bytes   int
 }
 

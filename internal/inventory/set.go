@@ -31,7 +31,7 @@ func (s *Set) AddRange(first, end int) {
 	}
 }
 
-// Has accepts any number.
+// Has reports whether n is in the set. n may be MaxSlots or more.
 func (s Set) Has(n uint64) bool { return n < MaxSlots && s[n/64]&(1<<(n%64)) != 0 }
 
 // Empty reports whether the set has no number.

@@ -17,7 +17,8 @@ import (
 
 const defaultServer = "127.0.0.1:50051"
 
-// Withheld explains a denial to a client without the token. option is how its user names a token file.
+// Withheld returns the text that explains a denial to a client that did not send the inherited token.
+// option is the name of the flag or setting with which the user can name a token file.
 func Withheld(option string) string {
 	return "the inherited access token was withheld, because the client uses neither the inherited addresses " +
 		"nor the inherited CA; to send it, name its file with " + option
@@ -29,13 +30,14 @@ type Origin struct {
 	ca        string
 }
 
-// Find returns the origin of the token in DLM_TOKEN_FILE, if it is inherited. A variable that the user has
-// set outside the job is not: it works as it does there.
+// Find returns the origin of the access token in DLM_TOKEN_FILE, and whether the job inherited that
+// token from dlm. If the user set the variable outside the job, the token does not count as inherited,
+// and is as unrestricted as it is outside. dlm records the origin in DLM_INHERITED_CLUSTER.
 func Find(getenv func(name string) string) (_ Origin, inherited bool) {
 	file := getenv("DLM_TOKEN_FILE")
 	record, _ := url.ParseQuery(getenv("DLM_INHERITED_CLUSTER"))
 	ca := record.Get("ca")
-	if len(record) == 0 { // a container may get the variables without their record
+	if len(record) == 0 { // a container may get the variables without DLM_INHERITED_CLUSTER
 		inherited, ca = getenv("DLM_LOCK") != "", getenv("DLM_CA")
 	} else {
 		inherited = file == record.Get("token-file") && !slices.Contains(record["own"], "token-file")
@@ -68,7 +70,8 @@ func split(list string) (addresses []string) {
 	return addresses
 }
 
-// sameContent reads only regular files, because a pipe can be read only once.
+// sameContent reports whether two files have the same bytes. It reads only regular files, because a
+// pipe can be read only once.
 func sameContent(a, b string) bool {
 	infoA, errA := os.Stat(a)
 	infoB, errB := os.Stat(b)

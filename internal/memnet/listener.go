@@ -2,8 +2,8 @@
 // testing/synctest. Like sockets, and unlike net.Pipe, its connections buffer what is written.
 //
 // gRPC's bufconn does not suit, for two reasons. A deadline that was lifted can still fail a later
-// read, which net/http takes for a hang-up. Each dial also starts timers that are already due, and
-// the race detector can crash if two threads do that in one bubble (golang/go#78156).
+// read, which net/http takes for a hang-up. Each dial also starts timers that are already due, and the
+// race detector can crash if two threads do that in one synctest bubble (golang/go#78156).
 package memnet
 
 import (

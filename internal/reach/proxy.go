@@ -37,7 +37,7 @@ func dialThrough(ctx context.Context, proxy *url.URL, addr string) (net.Conn, er
 	return through, nil
 }
 
-// tunnel asks the proxy at the other end of raw for the way to addr.
+// tunnel asks the proxy at the other end of raw to connect to addr, with HTTP CONNECT.
 func tunnel(raw net.Conn, proxy *url.URL, addr string) (net.Conn, error) {
 	ask := &http.Request{Method: http.MethodConnect, URL: &url.URL{Host: addr}, Host: addr, Header: http.Header{}}
 	if user := proxy.User; user != nil {
@@ -59,7 +59,8 @@ func tunnel(raw net.Conn, proxy *url.URL, addr string) (net.Conn, error) {
 	return &tunnelConn{raw, in}, nil
 }
 
-// tunnelConn may have come with the first bytes from the other end.
+// tunnelConn reads through the buffer that parsed the proxy's response, which may already hold the
+// first bytes from the server.
 type tunnelConn struct {
 	net.Conn
 	in *bufio.Reader

@@ -26,7 +26,7 @@ type Network interface {
 // Routes are the ways from this process to other hosts.
 type Routes struct {
 	Network
-	// Proxy is as in http.Transport. If it is nil, no proxy is used.
+	// Proxy returns the proxy for a request, like http.Transport.Proxy. If it is nil, no proxy is used.
 	Proxy func(*http.Request) (*url.URL, error)
 }
 
@@ -92,14 +92,15 @@ type Dialer func(context.Context) (net.Conn, error)
 // Closer is the result of trying a route.
 type Closer interface{ Close() error }
 
-// Dial connects to an address. Callers that try again raise turn, which selects the one of a
-// name's addresses that goes first.
+// Dial connects to an address. If its name resolves to several addresses, the argument turn selects
+// which is tried first, so callers should increment it when they retry.
 func (r Routes) Dial(ctx context.Context, address string, turn int) (net.Conn, error) {
 	return Try(ctx, r, address, turn, func(ctx context.Context, dial Dialer) (net.Conn, error) { return dial(ctx) })
 }
 
-// Try is like Dial, but a route counts as working only when use succeeds with it. That can include
-// a handshake, which a frozen server does not complete although it accepts connections.
+// Try connects to an address like Dial, but a route counts as working only when the function use
+// succeeds with it. That function can include a handshake, which a frozen server does not complete
+// although it accepts connections.
 func Try[T Closer](ctx context.Context, r Routes, address string, turn int, use func(context.Context, Dialer) (T, error)) (none T, err error) {
 	direct := func(ctx context.Context) (T, error) {
 		all, err := r.Resolve(ctx, address)
@@ -164,7 +165,8 @@ func First[T Closer](ctx context.Context, n int, try func(ctx context.Context, i
 	return won, err
 }
 
-// Join is like errors.Join, but keeps the message on one line. Only first may be nil.
+// Join is like errors.Join, but keeps the message on one line. The first error may be nil, but not the
+// second.
 func Join(first, second error) error {
 	if first == nil {
 		return second

@@ -1,5 +1,7 @@
-// Package refusal encodes the mark with which a leader says that a token has expired, and that no
-// session uses it. A token of a former audience or issuer's address counts as expired.
+// Package refusal encodes two details of an authentication error. WithExpiry says that the client's
+// access token or JWT has expired. The "mark" of MarkUnused, which only a leader sets, also says that
+// no session uses that token. A JWT whose audience or issuer address is no longer accepted counts as
+// expired.
 //
 // The mark is a google.rpc.ErrorInfo among the details of the status Unauthenticated. It is not an
 // Answer, which a gRPC client would take for the result of its request.
@@ -17,8 +19,8 @@ const (
 	clusterKey    = "cluster"
 )
 
-// WithExpiry says that a new token would cure a refusal. Unlike the mark, any member may say so, and
-// it ends no session.
+// WithExpiry adds a detail which says that a new token would be accepted. Any member may add it. Unlike
+// the mark, it does not tell the client that its session has ended.
 func WithExpiry(refused *status.Status) *status.Status {
 	detailed, err := refused.WithDetails(&errdetails.ErrorInfo{Domain: domain, Reason: expired})
 	if err != nil {

@@ -17,7 +17,7 @@ import "time"
 // 50,000.
 func Least(d time.Duration) time.Duration { return d - d/8 }
 
-// short is a wait for which the effect of slewing is smaller than the usual lateness of timers.
+// short is the duration below which slewing changes a wait by less than the usual lateness of timers.
 const short = time.Millisecond
 
 // Nap returns how long to sleep for a deadline that is d away. The sleep does not overshoot, even if

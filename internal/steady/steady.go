@@ -15,9 +15,9 @@ func Awake() time.Duration { return system{}.awake() }
 // underestimates it.
 func Now() time.Duration { return machine().now() }
 
-// Boottime converts the deadline at from Now's clock to CLOCK_BOOTTIME, or this system's equivalent.
-// The result is reached no later than at, however the two clocks drift. The safety margin shrinks as
-// the deadline approaches.
+// Boottime converts a deadline from Now's clock to CLOCK_BOOTTIME, or this system's equivalent. The
+// result is reached no later than the deadline, however the two clocks drift. The safety margin shrinks
+// as the deadline approaches.
 func Boottime(at time.Duration) time.Duration {
 	boot := system{}.boottime() // read first, so that a delay makes the result earlier
 	left := at - Now()
@@ -106,6 +106,7 @@ func (c *clock) sleep() (least, most time.Duration) {
 	}
 }
 
+// spared returns the total margin that this process has added for the suspends that it observed.
 func (c *clock) spared() time.Duration {
 	c.now() // account for a suspend that has just ended
 	c.mu.Lock()

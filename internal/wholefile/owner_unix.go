@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// Inherit gives f the owner and group of the file name that it will replace, and lets that group
-// read it if it could before. Otherwise a service could not read what root has renewed. It does as
-// much of that as this user and the file system allow.
+// Inherit gives f the owner and group of the named file, which f will replace. If the group could read
+// that file, it may read f too. Otherwise a service could not read a certificate that root has renewed.
+// Inherit does as much of this as the user and the file system allow.
 func Inherit(f *os.File, name string) {
 	old, err := os.Stat(name)
 	if err != nil {

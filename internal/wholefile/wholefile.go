@@ -45,8 +45,9 @@ func (c calls) publish(temp, name string, replace bool) error {
 	return syncDir(filepath.Dir(name))
 }
 
-// create tries the atomic ways first. File systems disagree on the error for a call that they lack,
-// so any error but "exists" leads to the next way, which reports a real fault again.
+// create renames temp to name, unless name exists. It tries the atomic methods first. File systems
+// disagree on the error for a call that they lack, so any error except "exists" leads to the next
+// method. A real fault makes that method fail too.
 func (c calls) create(temp, name string) error {
 	err := c.link(temp, name)
 	if err == nil {
@@ -61,8 +62,9 @@ func (c calls) create(temp, name string) error {
 	return c.createClaimed(temp, name)
 }
 
-// createClaimed looks and then renames. A claim file keeps other callers out in between. Creating
-// name itself as the claim would leave an empty file there after a crash.
+// createClaimed checks that name does not exist, and then renames temp to it. A claim file keeps other
+// callers out in between. Creating name itself as the claim would leave an empty file there after a
+// crash.
 func (c calls) createClaimed(temp, name string) (err error) {
 	claim := filepath.Join(filepath.Dir(name), "."+filepath.Base(name)+".claim")
 	f, err := os.OpenFile(claim, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -110,7 +112,8 @@ func (c calls) replace(temp, name string) error {
 	return os.Remove(aside)
 }
 
-// syncDir also skips a directory that may be written but not read, such as a drop box.
+// syncDir syncs a directory, if possible. It skips a directory that may be written but not read, such
+// as a drop box.
 func syncDir(dir string) error {
 	if runtime.GOOS == "windows" { // a directory that is open for reading cannot be flushed
 		return nil
