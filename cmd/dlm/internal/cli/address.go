@@ -70,7 +70,8 @@ func checkServer(a string) error {
 	return nil
 }
 
-// withProposal returns an error that ends with a better address, unless that would be refused too.
+// withProposal returns an error that states the problem and proposes a better address. It omits the
+// proposal if CheckServers would reject that address too.
 func withProposal(problem, better string) error {
 	if CheckServers(better) != nil {
 		return errors.New(problem)

@@ -8,8 +8,9 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// People run an advised command late, twice, or in another shell. So these commands name a hold by
-// its token, which no later hold has, and take nothing from the environment.
+// This file builds the commands that dlm's messages suggest. People may run such a command late, twice,
+// or in another shell. So these commands name a hold by its token, which no later hold has, and take
+// nothing from the environment.
 
 // RevokeCommand returns the command that revokes one hold.
 func RevokeCommand(lock string, token uint64, flags ...string) string {

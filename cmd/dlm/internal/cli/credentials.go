@@ -19,7 +19,7 @@ type Credentials struct {
 	err                  error // why the settings are unusable; only a command that connects reports it
 }
 
-// each visits the flags with their variables.
+// each calls f for each credential, with its flag, environment variable, help text and field.
 func (k *Credentials) each(f func(flag, variable, usage string, value *string)) {
 	f("ca", "DLM_CA", "CA certificate `file` for verifying servers; enables TLS (DLM_CA)", &k.ca)
 	f("cert", "DLM_CERT", "client certificate `file` (DLM_CERT)", &k.cert)
@@ -68,7 +68,8 @@ func (k *Credentials) Options() (opts []client.Option, err error) {
 	return append(opts, client.WithTLS(k.ca, k.cert, k.key)), nil
 }
 
-// Token returns the access token, or "" if there is none in a file that can be read again.
+// Token returns the access token or JWT in the token file. It returns "" unless that is a regular file,
+// because a pipe can be read only once.
 func (k *Credentials) Token() string {
 	if info, err := os.Stat(k.token); err != nil || !info.Mode().IsRegular() {
 		return ""
@@ -77,7 +78,8 @@ func (k *Credentials) Token() string {
 	return strings.TrimSpace(string(text))
 }
 
-// CredentialsFromEnv is for the watchdog, which has no flags.
+// CredentialsFromEnv reads the credentials from the environment alone. It serves code without access to
+// the flags, such as the watchdog process of `dlm lock`.
 func CredentialsFromEnv() (k Credentials) {
 	k.each(func(_, variable, _ string, value *string) { *value = os.Getenv(variable) })
 	return k

@@ -11,7 +11,10 @@ import (
 	"dlm/internal/refusal"
 )
 
-// LastTokens returns where a script's commands keep the JWTs of a session.
+// A token file may get a new JWT that the cluster cannot verify yet. This file finds the earlier JWTs
+// with which a session can continue meanwhile. Here, "token" always means a JWT.
+
+// LastTokens returns the store in which a script's commands save the JWTs that a session last used.
 func (g *Globals) LastTokens(session uint64) lasttoken.Store {
 	return lasttoken.Store{TokenFile: g.Credentials.token, Session: session}
 }

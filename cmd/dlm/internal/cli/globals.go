@@ -34,13 +34,15 @@ type Globals struct {
 	ConnectGiven bool
 	// DiskShortage is set while the leader is known to reject our request for lack of disk space.
 	DiskShortage atomic.Pointer[string]
-	// EnclosingTokens is enclosing.AcceptedTokens, whose package imports this one.
+	// EnclosingTokens returns the JWTs that keep the session of an enclosing `dlm lock` alive. It is set
+	// to enclosing.AcceptedTokens, which cannot be called directly because of an import cycle.
 	EnclosingTokens func(current string) []string
 
 	sources  sources
 	settings config.Settings
 }
 
+// Add registers the global flags on the root command.
 func (g *Globals) Add(root *cobra.Command) {
 	g.Server = config.DefaultServer
 	if server, set := os.LookupEnv("DLM_SERVER"); set {
@@ -64,7 +66,8 @@ func (g *Globals) Dial() (*client.Client, error) {
 	return g.DialFor(session)
 }
 
-// DialFor is like Dial, for a command that works in a script's session.
+// DialFor creates a client for a command that works in a script's session. The client can fall back on
+// the JWTs that this session used earlier.
 func (g *Globals) DialFor(session uint64) (*client.Client, error) {
 	if g.Credentials.err != nil {
 		return nil, g.Credentials.err
@@ -163,7 +166,7 @@ func (g *Globals) showNoResponse(ctx context.Context) (stop func()) {
 			case <-time.After(stdio.ProgressDelay):
 			}
 			if g.DiskShortage.Load() != nil {
-				line.Clear() // watchDisk shows its own line
+				line.Clear() // package acquiring already reports the full disk
 			} else if ctx.Err() == nil {
 				line.Set(fmt.Sprintf("dlm: no response from %s for %s", g.Server, human.Span(time.Since(began))))
 			}

@@ -24,8 +24,8 @@ func (g *Globals) Notef(format string, args ...any) {
 	}
 }
 
-// Warn tells a person at a terminal of a probable slip. meant has the arguments of the corrected
-// line, or is nil.
+// Warn tells a person at a terminal of a probable mistake. meant has the arguments of the corrected
+// command line to suggest, or is nil.
 func (g *Globals) Warn(problem string, meant []string) {
 	if meant != nil {
 		problem += ". Did you mean:\n  " + CommandLine(meant...)
@@ -33,7 +33,7 @@ func (g *Globals) Warn(problem string, meant []string) {
 	g.Notef("warning: %s", problem)
 }
 
-// CommandLine returns a run of dlm as a shell reads it.
+// CommandLine returns the dlm command line with these arguments, quoted for a shell.
 func CommandLine(args ...string) string {
 	words := []string{"dlm"}
 	for _, arg := range args {

@@ -17,6 +17,9 @@ import (
 	"dlm/cmd/dlm/internal/config"
 )
 
+// This file merges the connection settings (see package config), and exports them as environment
+// variables for later commands.
+
 // sources are what the settings are merged from.
 type sources struct {
 	flags *pflag.FlagSet
@@ -88,7 +91,8 @@ func (s sources) merge() (config.Settings, error) {
 }
 
 // Resolve completes the settings once the flags are parsed, and copies them to the environment for the
-// command under a lock and for the watchdog. Only a command that connects reports a mistake in them.
+// command under a lock and for the watchdog process of `dlm lock`. Only a command that connects reports
+// a mistake in the settings.
 func (g *Globals) Resolve() {
 	settings, err := g.sources.merge()
 	if err != nil {
@@ -99,7 +103,7 @@ func (g *Globals) Resolve() {
 	g.Credentials.set(settings.Values)
 	for _, v := range g.environment() {
 		switch {
-		case v.Name == config.Server.Variable(): // a hold passes on its own address
+		case v.Name == config.Server.Variable(): // enclosing.Hold.Environment sets DLM_SERVER
 		case v.Value == os.Getenv(v.Name):
 		case v.Value == "":
 			_ = os.Unsetenv(v.Name)
@@ -127,15 +131,15 @@ func (g *Globals) ConnectionVariables() []config.Variable {
 	return slices.DeleteFunc(all, func(v config.Variable) bool { return !g.mustExport(v) })
 }
 
-// needsRecord reports whether the next command must know the origin of the credentials, so that they do not
-// follow it to other servers.
+// needsRecord reports whether the next command needs DLM_INHERITED_CLUSTER, which records the servers
+// that the credentials belong to. That record keeps dlm from sending them to other servers.
 func (g *Globals) needsRecord() bool {
 	return g.UsesCluster() || g.settings.Values[config.TokenFile].Text != ""
 }
 
-// mustExport reports whether --export prints a variable. It omits those that the caller has set itself,
-// unless a configured cluster is in use. The output may be saved for another shell, which has its own
-// variables.
+// mustExport reports whether --export prints a variable. It omits those that the caller has set itself.
+// But if a configured cluster is in use, it prints them all, because the output may be saved for another
+// shell, whose variables differ.
 func (g *Globals) mustExport(v config.Variable) bool {
 	for k, value := range g.settings.Values {
 		if k != config.Name && k.Variable() == v.Name && value.Source == "--"+string(k) {

@@ -28,7 +28,7 @@ func (g *Globals) Settings() (all []Setting) {
 }
 
 // DescribeSettings says in one line where the settings came from. It shows no paths of credentials,
-// because a user may have given a secret instead of one.
+// because a user may have given a secret instead of a path.
 func DescribeSettings(all []Setting) string {
 	var parts, names []string
 	for i, s := range all {
@@ -48,8 +48,9 @@ func withoutLine(source string) string {
 	return strings.TrimSuffix(strings.TrimRight(source, "0123456789"), ":")
 }
 
-// SettingsNote says where the settings came from, after a failure that they may have caused. It is
-// empty for a user without configuration files, unless a token was withheld.
+// SettingsNote says where the settings came from, after a failure that they may have caused. It is empty
+// for a user without configuration files, unless dlm has held back an inherited access token from
+// servers that must not get it.
 func (g *Globals) SettingsNote(code int) string {
 	if code != exit.Unreachable && code != exit.Refused || g.settings.Values == nil {
 		return ""

@@ -26,14 +26,14 @@ type File struct {
 	Path     string
 	Default  Value
 	Clusters map[string]Values
-	// Absent says why no file is visible at Path. That is no error: a directory such as another user's
-	// home may be closed without containing one.
+	// Absent says why no file is visible at Path. That is no error, even if permission is denied: an
+	// inaccessible directory, such as another user's home, may well contain no such file.
 	Absent error
 	// Err is set if the file is unreadable or wrong. It fails only a command that depends on the file.
 	Err error
 }
 
-// Exists reports whether there is a file, even a wrong one.
+// Exists reports whether there is a file, even an invalid one.
 func (f File) Exists() bool { return f.Absent == nil }
 
 // MayMatter reports whether the file has clusters, or may have some that dlm cannot read.
@@ -74,8 +74,8 @@ type Reader struct {
 	Required    bool   // a missing file is an error
 	CheckServer func(address string) error
 	// Unprotected is the absolute path of a file that any user can create, or empty. Its creator could
-	// direct others' commands, and their tokens, to any server. If it exists it is an error, because
-	// ignoring it could silently select another cluster.
+	// direct others' commands, and their access tokens, to any server. If it exists it is an error,
+	// because ignoring it could silently select another cluster.
 	Unprotected string
 }
 
@@ -116,8 +116,8 @@ func readLimited(path string) ([]byte, error) {
 	return data, err
 }
 
-// CheckPaths names the line of a credential that cannot be read. Later errors would quote the path,
-// which may be a pasted secret.
+// CheckPaths fails if a configuration file names a credential file that cannot be read. Its error gives
+// only the line. Later errors would quote the path, which may be a pasted secret.
 func (s Settings) CheckPaths() error {
 	for _, k := range Credentials {
 		v := s.Values[k]

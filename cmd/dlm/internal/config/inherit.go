@@ -5,10 +5,13 @@ import (
 	"slices"
 )
 
-// inheritedVariable tells a nested dlm, and the libraries, which values an earlier dlm has passed on.
-// Any other value was set since, and wins. It is a URL query of the credentials and the fields below. For
-// a cluster from a file it also has the name and the addresses: a nested dlm then does not send the
-// credentials to another address.
+// dlm passes its connection settings on to nested commands as environment variables. This file lets a
+// nested dlm tell those inherited values from values that the user has set since.
+
+// inheritedVariable records which values an earlier dlm has passed on. A nested dlm and the libraries
+// read it. A variable with any other value was set later, and takes precedence. The record is a URL
+// query with the credentials' paths and the fields below. For a cluster from a file it also has the
+// cluster's name and addresses, so that a nested dlm does not send the credentials to another address.
 const inheritedVariable = "DLM_INHERITED_CLUSTER"
 
 const (
@@ -26,7 +29,8 @@ type Variable struct{ Name, Value string }
 // Chooses reports whether the variable selects a cluster, or records a selection.
 func (v Variable) Chooses() bool { return v.Name == Name.Variable() || v.IsRecord() }
 
-// IsRecord reports whether the variable only describes the others.
+// IsRecord reports whether this is inheritedVariable, which only records where the other variables came
+// from.
 func (v Variable) IsRecord() bool { return v.Name == inheritedVariable }
 
 // Environment returns the variables with which a nested dlm or a library gets these settings without

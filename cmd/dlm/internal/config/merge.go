@@ -29,13 +29,14 @@ type Input struct {
 type Settings struct {
 	// Values always has Server. It has Name only if a cluster's settings apply.
 	Values Values
-	// Withheld is set if a cluster was chosen or inherited, but does not list the address.
+	// Withheld is set if a cluster was chosen or inherited, but its credentials are not used because it
+	// does not list the address in Server.
 	Withheld bool
-	// TokenWithheld is set if the job has inherited a token that these servers must not get.
+	// TokenWithheld is set if the job has inherited an access token that these servers must not get.
 	TokenWithheld bool
 	// listed is the applied cluster's list of addresses, of which Server may be a part.
 	listed string
-	// What Environment passes on besides:
+	// Environment also passes these on to nested commands:
 	choice string // DLM_CLUSTER, unless it is overruled
 	file   string // DLM_CLUSTERS_FILE
 	own    []Key  // the settings that came from the user's own variables
@@ -80,7 +81,7 @@ func Merge(in Input) (Settings, error) {
 	s := combine(flags, vars, cluster, outer)
 	if hasToken && s.leavesOriginOfToken(in) {
 		delete(vars, TokenFile)
-		s = combine(flags, vars, cluster, outer) // a named cluster may have its own
+		s = combine(flags, vars, cluster, outer) // a named cluster may have its own access token
 		s.TokenWithheld = !s.Values.has(TokenFile)
 	}
 	s.file = in.Env[FileVariable]
@@ -88,7 +89,8 @@ func Merge(in Input) (Settings, error) {
 	return s, nil
 }
 
-// leavesOriginOfToken reports whether the job has inherited a token that these servers must not get.
+// leavesOriginOfToken reports whether the job has inherited an access token that was meant for other
+// servers than the chosen ones.
 func (s Settings) leavesOriginOfToken(in Input) bool {
 	origin, inherited := jobtoken.Find(func(name string) string { return in.Env[name] })
 	return inherited && !origin.Admits(s.Values[Server].Text, s.Values[CA].Text)
@@ -121,7 +123,8 @@ func (s *Settings) keepOwn(own, flags, cluster Values) {
 	}
 }
 
-// combine stacks the flags, the variables and the cluster.
+// combine takes each setting from the flags, or else from the variables, or else from the chosen
+// cluster. outer is the cluster that an earlier dlm has passed on, or nil.
 func combine(flags, vars, cluster, outer Values) Settings {
 	s := Settings{Values: Values{}}
 	for _, k := range clusterKeys {
@@ -170,7 +173,7 @@ func choose(flags, vars, outer Values, files func() []File) (Values, error) {
 	case flags.has(Name):
 		return find(files(), flags[Name])
 	case vars.has(Name) && addressed && !slices.ContainsFunc(files(), File.Exists):
-		return outer, nil // the script may have its own use for this variable
+		return outer, nil // without files, the script may use DLM_CLUSTER for something else
 	case vars.has(Name):
 		return find(files(), vars[Name])
 	case addressed:
@@ -208,8 +211,9 @@ func find(files []File, name Value) (Values, error) {
 	return nil, fmt.Errorf("%s: no such cluster%s", name.Source, strings.Join(searched, ""))
 }
 
-// settleAddress removes the variables that a named cluster overrules. It refuses an address and a
-// name of equal rank that disagree: either guess could take the lock in the wrong cluster.
+// settleAddress removes the variables that a named cluster overrules. It refuses an address that the
+// named cluster does not list, if both come from flags or both from variables: either guess could take
+// the lock in the wrong cluster.
 func settleAddress(flags, vars, cluster, outer Values) error {
 	if cluster == nil || cluster[Name].Source == inheritedSource {
 		return nil
@@ -234,8 +238,8 @@ func disagreement(v, cluster Values) error {
 		v[Server].Source, v[Name].Text, cluster[Server].Source, v[Name].Source)
 }
 
-// fillFrom adds the cluster's settings that v lacks. If v has one kind of credential, it does not get
-// the other kind, which could change the client's identity or be unreadable.
+// fillFrom adds the cluster's settings that v lacks. If v has a certificate it gets no access token, and
+// vice versa, because the second credential could change the client's identity or be unreadable.
 func (v Values) fillFrom(cluster Values) {
 	hasCert := v[Cert].Text != "" || v[CertKey].Text != ""
 	hasToken := v[TokenFile].Text != ""

@@ -37,7 +37,8 @@ func pageOf(cmd *cobra.Command) help.Page {
 	return help.Page{Command: cmd, FlagGroups: flagGroups(), ExitCodes: exit.Of(subcommandName(cmd))}
 }
 
-// fullPageOf adds all exit codes to the page of dlm itself.
+// fullPageOf returns the page for `dlm help` and the manual. The page of dlm itself lists all exit
+// codes.
 func fullPageOf(cmd *cobra.Command) help.Page {
 	page := pageOf(cmd)
 	if !cmd.HasParent() {

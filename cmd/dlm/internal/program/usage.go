@@ -26,7 +26,7 @@ func checkSubcommand(group *cobra.Command) error {
 
 const noFlag = "the default, so omit the flag"
 
-// flagEquivalents maps the flags of flock to their equivalents in dlm.
+// flagEquivalents maps the flags of flock(1) to their equivalents in dlm.
 var flagEquivalents = map[string]string{
 	"-n": "--try", "--nb": "--try", "--nonblock": "--try", "--nonblocking": "--try",
 	"--timeout": "--wait, with a unit: --wait 10s", "-w": "--wait, with a unit: --wait 10s",

@@ -10,10 +10,11 @@ import (
 	"dlm/internal/lazy"
 )
 
-// Selector is the value of --select. A repeated flag adds its terms. ifEmpty is the advice for an empty one.
+// Selector returns the flag value of --select. Repeating the flag adds more terms. ifEmpty is the advice
+// that the error gives for an empty selector.
 func Selector(text *string, ifEmpty string) pflag.Value { return selectorValue{text, ifEmpty} }
 
-// finalKey finds a last term that ends before its operator.
+// finalKey matches a selector whose last term is a key without an operator, as in "os=ios,version".
 var finalKey = lazy.Regexp(`(^|,)\w+$`)
 
 type selectorValue struct {

@@ -10,8 +10,8 @@ import (
 	"dlm/cmd/dlm/internal/cli/exit"
 )
 
-// Command lines often come from templates. This file refuses two mistakes of theirs that would
-// otherwise weaken a lock without an error: an empty value, and a value after a Boolean flag.
+// Command lines often come from templates. This file refuses two typical mistakes in templates that
+// would otherwise weaken a lock without an error: an empty value, and a value after a Boolean flag.
 
 // CheckEmptyPaths refuses an empty value for a command's own flag that names a file or directory.
 func CheckEmptyPaths(cmd *cobra.Command) (err error) {
@@ -44,7 +44,8 @@ func CheckBooleanValues(cmd *cobra.Command, line []string) error {
 	return nil
 }
 
-// LastFlag returns the flag with which a word ends, or nil if it is no flag or includes a value.
+// LastFlag returns the last flag in one word of a command line, such as -b in "-ab". It returns nil if
+// the word is not a flag, or already includes a value.
 func LastFlag(flags *pflag.FlagSet, word string) (f *pflag.Flag) {
 	if name, long := strings.CutPrefix(word, "--"); long {
 		return flags.Lookup(name)

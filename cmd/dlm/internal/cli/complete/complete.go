@@ -21,8 +21,9 @@ const (
 	maxCompletions  = 200
 )
 
-// Collect collects names from f until it has maxCompletions, the timeout passes, or a read
-// fails. It leaves out the names that a shell could run.
+// Collect dials the cluster and calls f, which passes completions to add. add returns false once there
+// are maxCompletions, and ctx ends after completeTimeout. Collect leaves out the names that a shell
+// could run as code.
 func Collect(
 	g *cli.Globals, f func(ctx context.Context, c *client.Client, add func(name string) bool),
 ) ([]string, cobra.ShellCompDirective) {

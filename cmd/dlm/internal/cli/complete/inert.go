@@ -9,9 +9,9 @@ import (
 	"dlm/internal/shell"
 )
 
-// offers collects completions that other clients have named, and which may therefore contain shell code.
-// That is dangerous, because bash inserts the common prefix of several completions unquoted, and evaluates
-// the line at the next Tab.
+// offers collects completions. Other clients have chosen these names, so they may contain shell code.
+// That is dangerous, because bash inserts the common prefix of several completions unquoted, and
+// evaluates the line at the next Tab.
 type offers struct {
 	lines []string
 	words map[string]bool
@@ -35,7 +35,7 @@ func (o *offers) add(line string) {
 }
 
 func isLiteral(word string) bool {
-	if word == "" || word[0] == '-' || word[0] == '=' { // a flag, and a command's path in zsh
+	if word == "" || word[0] == '-' || word[0] == '=' { // -x is a flag, and zsh expands =x to a path
 		return false
 	}
 	return !strings.ContainsFunc(word, func(r rune) bool {

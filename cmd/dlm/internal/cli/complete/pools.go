@@ -31,7 +31,8 @@ func Pools(g *cli.Globals) cobra.CompletionFunc {
 	}
 }
 
-// PoolAndSlot completes a pool's name, then those of its slots that match.
+// PoolAndSlot completes a pool's name as the first argument. For later arguments it offers the pool's
+// slots for which match returns true.
 func PoolAndSlot(g *cli.Globals, match func(client.PoolInfo, uint64) bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if len(args) == 0 {
@@ -82,7 +83,7 @@ func fromInventory(g *cli.Globals, words func(slot client.Slot, prefix string) [
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		return Collect(g, func(ctx context.Context, c *client.Client, add func(string) bool) {
-			p, _ := c.GetPool(ctx, args[0]) // without it there is nothing to offer
+			p, _ := c.GetPool(ctx, args[0]) // after an error there is nothing to offer
 			for _, slot := range client.NamedSlots(p.GetInventory()) {
 				for _, word := range words(slot, prefix) {
 					if strings.HasPrefix(word, prefix) && !add(word) {

@@ -44,8 +44,9 @@ func Usagef(format string, args ...any) error {
 // unsafeLine marks the errors of Unsafef.
 type unsafeLine struct{ error }
 
-// Unsafef returns a usage error for a command line that could have a dangerous meaning. A script that
-// evaluates --export ends at this error, because it may not check the result.
+// Unsafef returns a usage error for a command line that could have a dangerous meaning. With --export,
+// dlm then prints shell code that ends the calling script, because the script may not check dlm's exit
+// code.
 func Unsafef(format string, args ...any) error {
 	return &Error{Usage, unsafeLine{fmt.Errorf(format, args...)}}
 }

@@ -8,6 +8,8 @@ import (
 	"dlm/cmd/internal/help"
 )
 
+// This file has the tables of exit codes that the help shows for each subcommand.
+
 // These are the exit codes of a shell for a command that it cannot run. supervise returns them.
 const (
 	notExecutable = 126
@@ -17,7 +19,7 @@ const (
 // meanings says what exit codes mean for a command.
 type meanings map[int]string
 
-// with returns m and more, which takes precedence.
+// with returns a copy of m with the entries of more added. For a code that both have, more wins.
 func (m meanings) with(more meanings) meanings {
 	all := maps.Clone(m)
 	maps.Copy(all, more)

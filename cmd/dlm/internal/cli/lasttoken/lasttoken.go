@@ -2,7 +2,8 @@
 // command. The token file may be replaced in between. If the issuer is down then, the cluster cannot
 // verify the new JWT, and only the previous one keeps the session alive.
 //
-// Errors are ignored, because the copy is needed only during such an outage.
+// The JWTs are saved in a private file, called the copy. Errors are ignored, because the copy is needed
+// only during such an outage.
 package lasttoken
 
 import (
@@ -18,13 +19,16 @@ import (
 )
 
 const (
-	// maxTokens allows for a command whose requests were not all answered.
+	// maxTokens is 2 because a command with an unanswered request cannot tell which of two JWTs the
+	// session now uses.
 	maxTokens = 2
-	// outageAllowance is how long a copy outlasts its lease, which an outage of the cluster extends.
+	// outageAllowance is how long a copy is kept after the session's lease would have ended, because an
+	// outage of the cluster extends that lease.
 	outageAllowance = time.Hour
 )
 
-// A Store is the copy for one session and one token file. Another file may be another identity.
+// A Store is the copy for one session and one token file. Each token file has its own copy, because it
+// may belong to another identity.
 type Store struct {
 	TokenFile string
 	Session   uint64
@@ -64,7 +68,8 @@ func (s Store) Load() []string {
 	return onlyJWTs(strings.Fields(string(text)))
 }
 
-// Save keeps the JWTs among tokens for a session with this TTL. It deletes outdated copies.
+// Save stores those of tokens that are JWTs. It sets the copy's modification time to the end of a lease
+// of length ttl, and deletes the copies that are outdated by that measure.
 func (s Store) Save(tokens []string, ttl time.Duration) {
 	if tokens = onlyJWTs(tokens); len(tokens) == 0 {
 		return

@@ -74,12 +74,12 @@ func AwaitServer(ctx context.Context, g *cli.Globals) error {
 	}
 }
 
-// ServerStatuses reports each server's own status when none of them serves. It is empty if none runs.
-// told maps addresses to the statuses that the authenticated client has received. The other servers are
-// asked without credentials, and may withhold the reason why they do not serve.
+// ServerStatuses reports each server's own status when none of them serves. It returns "" if no server
+// runs. told maps addresses to the statuses that the authenticated client has received. The other
+// servers are asked without credentials, and may withhold the reason why they do not serve.
 //
-// If a leader answers and lacks a quorum, it reports that instead. Otherwise it adds no advice: servers
-// that this client cannot reach may have a quorum.
+// If a leader answers and lacks a quorum, ServerStatuses reports that instead. Otherwise it gives no
+// advice about the quorum: servers that this client cannot reach may have a quorum.
 func ServerStatuses(g *cli.Globals, told map[string]string) string {
 	all := g.Addresses()
 	states, lines := make([]string, len(all)), make([]string, len(all))

@@ -32,7 +32,7 @@ func (s *StatusLine) Columns() int { return TerminalWidth(os.Stderr) - 1 }
 func (s *StatusLine) Clear() {
 	if s.dirty {
 		fmt.Fprint(Stderr, "\r\x1b[K")
-		Stderr.Flush(FlushBriefly) // later it would erase what is printed next
+		Stderr.Flush(FlushBriefly) // a delayed write would erase the output that follows
 		s.dirty = false
 	}
 }

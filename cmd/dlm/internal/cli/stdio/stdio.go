@@ -25,7 +25,7 @@ var Stderr = &messageQueue{open: openStderr}
 const (
 	// FlushBriefly keeps a message ahead of what another stream or process prints next.
 	FlushBriefly = 200 * time.Millisecond
-	// FlushOnSuccess is short because the lease of a script's lock is running.
+	// FlushOnSuccess is short because a script may be waiting to use a lock whose lease is running.
 	FlushOnSuccess = time.Second
 	FlushOnFailure = 5 * time.Second
 )
@@ -40,7 +40,7 @@ type messageQueue struct {
 	mu      sync.Mutex
 	queued  []byte
 	wake    chan struct{} // nil until the first message
-	drained chan struct{} // closed when everything has been written; nil if it has
+	drained chan struct{} // closed once all is written; nil while nothing is pending
 }
 
 func (q *messageQueue) Write(p []byte) (int, error) {
@@ -69,7 +69,8 @@ func (q *messageQueue) drain() {
 	}
 }
 
-// take empties the queue. If the queue was already empty, all messages have been written.
+// take removes and returns the queued bytes. If there are none, it tells Flush that all messages have
+// been written.
 func (q *messageQueue) take() (p []byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

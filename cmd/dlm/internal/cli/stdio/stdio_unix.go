@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openStderr returns standard error for the calling goroutine. It is a duplicate, because Go ends
-// the process when a write to descriptor 2 hits a closed pipe.
+// openStderr returns standard error for the calling goroutine. It duplicates the descriptor, because Go
+// ends the process when a write to descriptor 2 hits a closed pipe.
 func openStderr() io.Writer {
 	blockTTOU()
 	fd, err := unix.FcntlInt(2, unix.F_DUPFD_CLOEXEC, 3)

@@ -15,7 +15,7 @@ type line struct {
 	words     []string
 	end       int                 // index of the first "--", or the number of words
 	arguments []int               // indexes of the subcommand's arguments
-	valueOf   map[int]*pflag.Flag // by the index of a value that is a word of its own
+	valueOf   map[int]*pflag.Flag // for each word that is a flag's separate value: that flag
 }
 
 func readLine(cmd *cobra.Command, words []string) line {
@@ -48,7 +48,8 @@ func (l line) isText(i int) bool {
 	return name == "value" || name == "data"
 }
 
-// FurtherWords returns the two meanings of a `dlm lock` with several arguments before "--".
+// FurtherWords corrects a `dlm lock` with several arguments before "--" in two ways. In asCommand, the
+// extra arguments begin the command. In asLocks, they name further locks with --and.
 func FurtherWords(cmd *cobra.Command, words []string) (asCommand, asLocks []string) {
 	l := readLine(cmd, words)
 	if len(l.arguments) < 2 {

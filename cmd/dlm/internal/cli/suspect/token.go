@@ -8,7 +8,7 @@ import (
 	"dlm/cmd/internal/redact"
 )
 
-// variables are those that take a file, a number or an address.
+// variables are the environment variables that take a file, a number or an address.
 var variables = []string{"DLM_TOKEN", "DLM_TOKEN_FILE", "DLM_SESSION", "DLM_SERVER", "DLM_CA", "DLM_CERT", "DLM_KEY"}
 
 // MisplacedToken returns advice if dlm has been given an access token where it takes none, or else "".

@@ -72,7 +72,7 @@ sends it only over TLS (--ca) or to the local machine.`,
 				_ = os.Remove(file)
 			}
 			if err == nil {
-				hash := sha256.Sum256([]byte(token)) // the name would also revoke the client's other tokens
+				hash := sha256.Sum256([]byte(token)) // revoking by name would also hit the client's other tokens
 				g.Notef("created an access token for the client %s%s; 'dlm rights withdraw %x' revokes it",
 					human.Printable(args[0]), until, hash[:6])
 			}

@@ -24,7 +24,7 @@ import (
 // limit is one field of the cluster's limits, under its command-line name.
 type limit struct {
 	field protoreflect.FieldDescriptor
-	name  string // the field's, with dashes and without its unit
+	name  string // the field's name, with dashes and without "_nanos"
 	unit  string // "duration", "bytes", "ppm" or "count"
 }
 
@@ -172,7 +172,7 @@ Lowering a limit does not affect existing sessions, locks or files.`,
 			return nil
 		},
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
-			return limitNames(), cobra.ShellCompDirectiveNoFileComp // reads the descriptors, so not at every start
+			return limitNames(), cobra.ShellCompDirectiveNoFileComp // lazily: protobuf reflection is slow
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
 			for _, l := range allLimits() {

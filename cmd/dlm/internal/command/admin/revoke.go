@@ -126,8 +126,8 @@ func (f *revokeFlags) check(cmd *cobra.Command, args []string) error {
 
 func (f *revokeFlags) namesNoHold() bool { return f.token == 0 && f.session == 0 && !f.all }
 
-// spellings advises the flags that select the holds to revoke. It proposes no token, because only the
-// operator knows which holder has been checked.
+// spellings returns advice on the flags that select the holds to revoke. It proposes no token, because
+// only the operator knows which holder is safe to revoke.
 func (f *revokeFlags) spellings(lock string) string {
 	return fmt.Sprintf("To revoke one hold, add its token from '%s':  --token TOKEN\n"+
 		"To revoke whoever holds the lock, add:  --all", "dlm locks "+shell.Quote(lock))
@@ -260,8 +260,9 @@ func (v *RevokeView) table(w io.Writer) {
 	}
 }
 
-// adviseOnSkippingTheWait prints the commands that end the wait. By the time the operator has checked
-// the holder, the lock may have a new one, which these commands spare.
+// adviseOnSkippingTheWait prints the commands that end the wait. By the time the operator has made sure
+// that the holder has stopped, the lock may have a new holder. The commands name a token or a session,
+// so they do not affect that new holder.
 func (v *RevokeView) adviseOnSkippingTheWait(w io.Writer) {
 	var commands []string
 	if v.Session != 0 {

@@ -44,7 +44,8 @@ func findSession(ctx context.Context, c *client.Client, id uint64) (_ *dlmv1.Ses
 	return nil, 0
 }
 
-// lockWithToken returns the lock that another session holds with this number as its token, or "".
+// lockWithToken returns the lock whose fencing token equals number, or "". It ignores a hold whose
+// session ID is that number too.
 func lockWithToken(ctx context.Context, c *client.Client, number uint64) string {
 	ctx, cancel := cli.WithDetailTimeout(ctx)
 	defer cancel()

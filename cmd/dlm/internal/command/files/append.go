@@ -128,9 +128,11 @@ func runAppend(
 
 // How long `dlm append --follow` goes on after a signal.
 const (
-	// lastLinesTime is for the producer's last lines. It has often got the same signal.
+	// lastLinesTime is how long dlm keeps reading. The process that writes the input has often got the
+	// same signal, and may still write its last lines.
 	lastLinesTime = time.Second
-	// lastAppendTime is for the server. It is below the 10 s after which containers are killed.
+	// lastAppendTime is how long the server has to store them. It is below the 10 s after which
+	// containers are killed.
 	lastAppendTime = 5 * time.Second
 )
 
@@ -141,7 +143,7 @@ type appender struct {
 	view   AppendView
 	follow bool
 
-	most        int  // bytes in one append
+	most        int  // the maximum number of bytes in one append
 	created     bool // an append has succeeded
 	unconfirmed int  // the bytes of a failed append that may have taken effect
 }
@@ -181,7 +183,8 @@ func (a *appender) copyLines(ctx context.Context) error {
 	reading, cancel := a.whileHeld(listening)
 	defer cancel()
 
-	// Readers can follow the file from now on, and a mistake shows before the first line.
+	// An empty append creates the file, so that readers can follow it. It also reveals an error before
+	// the first line arrives.
 	if err := a.send(sending, nil); err != nil {
 		return err
 	}
@@ -274,7 +277,7 @@ func (a *appender) send(ctx context.Context, data []byte) error {
 	return nil
 }
 
-// unsentError is a failure that came before the request.
+// unsentError is a failure that occurred before the append was sent.
 type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }

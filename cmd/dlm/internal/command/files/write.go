@@ -130,7 +130,8 @@ func sessionHolds(ctx context.Context, g *cli.Globals, f *acquiring.Flags, h *sc
 	return ours, err
 }
 
-// scriptWriter writes under a hold from `dlm acquire`. The server validates the token at each write.
+// scriptWriter returns a writer that uses a hold from `dlm acquire`. The server validates the token at
+// each write.
 func scriptWriter(ctx context.Context, g *cli.Globals, h scripthold.Hold) (*fileWriter, error) {
 	if err := enclosing.RefuseSession(h.Session); err != nil {
 		return nil, err

@@ -17,8 +17,8 @@ type ending struct {
 	code      int   // its exit status, or supervise.NotRun
 	lost      error // why dlm has stopped it, or nil
 	started   bool
-	outlived  string // the processes that it has left, or ""
-	outOfTime bool   // dlm has stopped the work that it had left
+	outlived  string // names the processes that outlived it, or is ""
+	outOfTime bool   // dlm has stopped its background processes after --linger
 }
 
 func (e ending) outcome() client.Outcome {

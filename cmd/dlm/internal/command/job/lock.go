@@ -43,8 +43,9 @@ type jobFlags struct {
 	separate      bool     // --separate
 }
 
-// NewLock returns `dlm lock`, which sets interrupt to a Ctrl-C that dlm must pass on when it exits.
-// By the time that the command runs, typed must hold dlm's command line.
+// NewLock returns the command `dlm lock`. By the time that the command runs, *typed must hold dlm's
+// command line. If a Ctrl-C ends the job, the command sets *interrupt, so that dlm can pass the SIGINT
+// on when it exits.
 func NewLock(g *cli.Globals, typed *[]string, interrupt *supervise.Interrupt) *cobra.Command {
 	f := &jobFlags{killAfter: supervise.DefaultKillAfter, linger: supervise.DefaultLinger}
 	cmd := &cobra.Command{
@@ -159,9 +160,9 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.`
 
 // planMultiLock returns the sorted names to acquire atomically, and the command to run under them.
 //
-// If an enclosing `dlm lock` already holds one of the locks, that lock must be entered through its
-// gate, so the locks are acquired one by one. The result is then only the first name, and a nested
-// `dlm lock` for the rest.
+// If an enclosing `dlm lock` already holds one of the locks, this command must get that lock from the
+// enclosing dlm instead of the server. The locks are then acquired one by one: together has only the
+// first name, and inner is a nested `dlm lock` for the rest.
 func planMultiLock(cmd *cobra.Command, names, argv []string) (together, inner []string, err error) {
 	names = slices.Sorted(slices.Values(names))
 	for i, name := range names[1:] {
@@ -196,7 +197,7 @@ func planMultiLock(cmd *cobra.Command, names, argv []string) (together, inner []
 }
 
 // lockCommand splits the arguments into the lock name and the command. A name that begins with a dash
-// follows a first "--", so the second one is still in args.
+// follows a first "--", so the second "--" is still in args.
 func lockCommand(args []string) (name string, argv []string) {
 	if len(args) > 2 && args[1] == "--" {
 		return args[0], args[2:]
@@ -231,7 +232,7 @@ func errFurtherWord(cmd *cobra.Command, word string, typed []string) error {
 		word, cli.CommandLine(asCommand...), cli.CommandLine(asLocks...))
 }
 
-// runLock is `dlm lock`.
+// runLock acquires the locks, runs the command under them, and releases them.
 func runLock(
 	g *cli.Globals, f *jobFlags, names, argv []string, opts []client.LockOption, interrupt *supervise.Interrupt,
 ) error {
@@ -335,8 +336,8 @@ func runLock(
 	return nil
 }
 
-// reuseEnclosing runs the command under an enclosing hold of the lock. It returns nil if there is none,
-// also if this process has outlived the enclosing dlm.
+// reuseEnclosing runs the command under an enclosing hold of the lock. On success it does not return. It
+// returns nil if there is no such hold, or if the enclosing `dlm lock` has already exited.
 func reuseEnclosing(ctx context.Context, g *cli.Globals, f *jobFlags, name, path string, argv []string) error {
 	a, ok, err := enclosing.Find(g, name)
 	if err != nil || !ok {
@@ -349,8 +350,9 @@ func reuseEnclosing(ctx context.Context, g *cli.Globals, f *jobFlags, name, path
 	return f.conflictError(g, err)
 }
 
-// execNested reuses an enclosing hold. Once its gate admits us, the command replaces this process, and
-// so stays in the enclosing command's process group. execNested returns only on failure.
+// execNested reuses an enclosing hold. Once the enclosing `dlm lock` admits this process, the command
+// replaces this process, and so stays in the enclosing command's process group. execNested returns only
+// on failure.
 func execNested(ctx context.Context, g *cli.Globals, a enclosing.Hold, f *jobFlags, path string, argv []string) error {
 	control, err := enclosing.Dial(a)
 	if err != nil {
@@ -422,6 +424,8 @@ func lostLock(locks []*client.Lock) *client.Lock {
 	return locks[len(locks)-1]
 }
 
+// entry describes how this command wants to hold the lock. within is the ID of the nested command that
+// it runs under, or 0.
 func (f *jobFlags) entry(within uint64) enclosing.Entry {
 	e := enclosing.Entry{
 		Within: within, Shared: f.Shared, Permits: f.Permits, Pool: f.Pool, Selector: f.Selector, Try: f.Try,

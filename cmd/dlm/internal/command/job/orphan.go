@@ -14,8 +14,9 @@ import (
 	"dlm/cmd/dlm/internal/hold/enclosing"
 )
 
-// orphan is what a killed dlm leaves behind: a session that holds the lock until its TTL expires,
-// and the directory of a control socket. The watchdog cleans up both once the command has exited.
+// orphan is what a killed dlm leaves behind: a session that holds the lock until its TTL expires, and
+// the directory of a control socket. The watchdog, a helper process of `dlm lock` (see package
+// supervise), cleans up both once the command has exited.
 type orphan struct {
 	session uint64 // 0 keeps the lock until the TTL expires
 	server  string

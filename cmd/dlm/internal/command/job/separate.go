@@ -45,7 +45,8 @@ func (f *jobFlags) checkSeparate(ctx context.Context, g *cli.Globals, c *client.
 	return nil
 }
 
-// refuseOverlap returns an error unless an enclosing hold has named slots, of which none matches.
+// refuseOverlap returns nil if the enclosing hold h has named slots and none of them matches the
+// selector. Otherwise it returns an error.
 func refuseOverlap(pool string, h *dlmv1.Holder, selector string) error {
 	const refusal = "with --separate, this command could wait for its own job: the enclosing hold of %q (token %d) "
 	slots := client.NamedSlots(h.GetSlots())

@@ -55,7 +55,8 @@ func errCannotDisable(lock string) error {
 	return exit.Usagef("--disable-on-exit needs named slots, and %q has none; 'dlm pools apply' names them", lock)
 }
 
-// finishWithMarks is finish after the command. The release also marks any named slots.
+// finishWithMarks releases the locks after the command has ended. Named slots are released as clean,
+// dirty or disabled, according to `dlm mark`, --disable-on-exit and how the job ended.
 func (f *jobFlags) finishWithMarks(locks []*client.Lock, sockets enclosing.Sockets, e ending) {
 	facts := slotmark.Ending{Lost: e.lost != nil, Outlived: e.outlived != ""}
 	occasion := "as the job has asked"

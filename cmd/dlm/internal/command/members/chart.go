@@ -13,8 +13,8 @@ import (
 	"dlm/cmd/dlm/internal/command/members/kubeapi"
 )
 
-// NewChart has the commands that the pods of deploy/helm run. Helm stores those command lines with
-// each revision, so they must keep working although they are hidden.
+// NewChart returns the hidden commands that the pods of the Helm chart (deploy/helm) run. Helm stores
+// those command lines with each revision, so they must keep working in later releases.
 func NewChart(g *cli.Globals) *cobra.Command {
 	var wait time.Duration
 	var expect uint16
@@ -49,8 +49,9 @@ func NewChart(g *cli.Globals) *cobra.Command {
 	return cmd
 }
 
-// bootstrapOnce calls create unless the ConfigMap record exists, and then creates the record. Empty
-// servers cannot tell a new installation from one that has lost all volumes, but the record can.
+// bootstrapOnce calls create and then creates the ConfigMap named by record, unless that ConfigMap
+// already exists. Servers with empty disks cannot tell a new installation from one that has lost all
+// volumes, but the ConfigMap survives such a loss.
 func bootstrapOnce(ctx context.Context, api *kubeapi.Client, record string, create func() error) error {
 	recorded, err := api.HasConfigMap(ctx, record)
 	if err != nil {

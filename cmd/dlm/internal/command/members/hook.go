@@ -19,12 +19,12 @@ import (
 	"dlm/internal/reach"
 )
 
-// hook shrinks the cluster before every rollback of Helm and every sync of Argo CD. Most of those delete
-// no pod, and some repair a broken cluster. So a hook fails only if the rollback or sync could cost a
-// healthy cluster its quorum.
+// hook shrinks the cluster before every rollback of Helm and every sync of Argo CD. Most rollbacks and
+// syncs delete no pod, and some repair a broken cluster. So a hook fails only if the rollback or sync
+// could cost a healthy cluster its quorum.
 type hook struct {
 	g    *cli.Globals
-	pods []string // those that exist afterwards
+	pods []string // the pods that will exist after the rollback or sync
 	wait time.Duration
 }
 
@@ -82,7 +82,8 @@ func (h hook) removeSurplus(ctx context.Context, c *client.Client, all []memberv
 	if err == nil {
 		return nil
 	}
-	// Members that an earlier scale-down has left behind must not block the repair of another one.
+	// Members that an earlier scale-down has left behind must not block a sync that repairs another
+	// member.
 	all, listErr := listOnce(ctx, h.g, c)
 	if listErr != nil || slices.ContainsFunc(all, h.quorumMayNeed) {
 		return err

@@ -55,7 +55,8 @@ Check 'dlm members' first: the command also removes any member that has joined m
 	return cmd
 }
 
-// keepOnly takes one step at a time, and lists the members again after each.
+// keepOnly removes every member that is not in names. It makes one change at a time, and lists the
+// members again after each.
 func keepOnly(ctx context.Context, g *cli.Globals, c *client.Client, names []string) error {
 	for {
 		all, err := listOnce(ctx, g, c)
@@ -117,8 +118,9 @@ func nextToKeep(all []memberview.Member, names []string) (keepStep, error) {
 	if unfit != nil {
 		return keepStep{}, unfit
 	}
-	// The last voter must be one that stays: --rejoin never sets aside a sole voter's directory. If
-	// only learners stay, each removal promotes one of them sooner or later.
+	// The last voter must be one that stays: a server with --rejoin never discards the data directory of
+	// a sole voter, so that server could not rejoin by itself later. If only learners stay, each removal
+	// promotes one of them sooner or later.
 	voter := slices.IndexFunc(stay, func(m memberview.Member) bool { return m.Role != "learner" })
 	if voter >= 0 && memberview.LeaderOf(stay).RawID == 0 {
 		return keepStep{lead: stay[voter]}, nil

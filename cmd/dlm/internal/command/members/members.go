@@ -146,7 +146,7 @@ func changeMembers(g *cli.Globals, f func(ctx context.Context, c *client.Client,
 	})
 }
 
-// listOnce is List within --connect-timeout.
+// listOnce lists the members within --connect-timeout.
 func listOnce(ctx context.Context, g *cli.Globals, c *client.Client) ([]memberview.Member, error) {
 	ctx, cancel := g.WithTimeout(ctx)
 	defer cancel()
@@ -177,7 +177,7 @@ func completeMembers(g *cli.Globals) cobra.CompletionFunc {
 }
 
 // keepTrying repeats an idempotent change until it succeeds or wait has passed, and reports each new
-// reason for waiting. It does not wait for a permission.
+// reason for waiting. It gives up at once if permission is denied or authentication fails.
 func keepTrying(ctx context.Context, wait time.Duration, change func() error) error {
 	for began, reported := time.Now(), ""; ; {
 		err := change()

@@ -15,11 +15,11 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// maxExplainedPools bounds the reads that a list of pools adds.
+// maxExplainedPools is the number of pools in a list for which explainQueues makes an extra read.
 const maxExplainedPools = 20
 
-// explainQueues says why the next waiters of the first pools wait, and how long their lock-delays last.
-// The list is useful without that, so it just stops if the server is slow or refuses.
+// explainQueues adds to the pools in all why their next waiter waits, and how long their lock-delay
+// lasts. The list is useful without that, so explainQueues just stops if the server is slow or refuses.
 func explainQueues(ctx context.Context, c *client.Client, all []View) {
 	ctx, cancel := cli.WithDetailTimeout(ctx)
 	defer cancel()
@@ -42,7 +42,7 @@ func explainQueues(ctx context.Context, c *client.Client, all []View) {
 	}
 }
 
-// explain adds what only a read of the pool's lock shows.
+// explain adds the next waiter and the remaining lock-delay, which only a read of the pool's lock shows.
 func (v *View) explain(l client.LockInfo) {
 	v.NextWaiter = explainedNext(l)
 	v.delay = output.Between(l.Stamp, l.GetDelayedUntil())
@@ -97,7 +97,8 @@ func delayTable(w io.Writer, all []View) {
 	}
 }
 
-// warnIfBlocked says how to unblock a pool whose waiters no release can help. v may be nil.
+// warnIfBlocked warns if the pool's waiters need more slots than are in service, so that no release can
+// help them, and says what to do. v may be nil.
 func warnIfBlocked(ctx context.Context, c *client.Client, v *View) {
 	switch {
 	case v == nil:

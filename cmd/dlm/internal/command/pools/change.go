@@ -33,17 +33,17 @@ type change struct {
 	pool         string
 	drain        drain  // what --wait waits for
 	done         string // describes the change, without its slots
-	doneIfAbsent string // if set, replaces done if there was no such pool, which may be a typo
+	doneIfAbsent string // optional; replaces done if the pool did not exist, to reveal a typo
 
 	// The rest is for disable and enable.
 	enables          bool
 	reportsSelection bool            // the report says which of the chosen slots have changed
 	words            []string        // the slots as typed
-	selector         string          // --select, which replaces them
-	before           client.PoolInfo // read only to resolve names or the selector
-	matches          []client.Slot   // of the selector
+	selector         string          // --select, given instead of words
+	before           client.PoolInfo // the pool before the change; read only for names or a selector
+	matches          []client.Slot   // the slots that the selector matches
 	slots            []uint64        // the chosen slots, in ascending order; none for the whole pool
-	changed          []uint64        // those whose reasons have changed
+	changed          []uint64        // the slots that have gained or lost a reason for being disabled
 }
 
 // request sends a change, and returns the number of waiters that it has rejected.

@@ -65,7 +65,7 @@ func checkWhy(why string) error {
 
 func (ch *change) disableMatches(ctx context.Context, c *client.Client, why string, by client.PoolOption) (err error) {
 	ch.changed, err = c.DisableMatches(ctx, ch.pool, ch.selector, why, by)
-	if errors.Is(err, client.ErrUnsupported) { // in log format 10 a slot has only one reason, which must not be replaced
+	if errors.Is(err, client.ErrUnsupported) { // log format 10 keeps one reason per slot, so skip disabled slots
 		names := ch.choose(ch.before.SlotInService)
 		if len(names) == 0 {
 			return nil

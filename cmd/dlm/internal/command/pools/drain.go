@@ -19,9 +19,9 @@ import (
 
 // drain describes the slots that a change has taken out of service.
 type drain struct {
-	what     string
+	what     string // names the slots in messages
 	includes func(slot uint64) bool
-	undone   func(client.PoolInfo) bool
+	undone   func(client.PoolInfo) bool // reports whether somebody has returned them to service
 }
 
 func beyondSize(size uint64) drain {
@@ -80,7 +80,8 @@ func isOwn(token uint64) bool { return slices.Contains(enclosing.Tokens(), token
 // lastResponseTime is the time that a server gets to respond after --wait has expired.
 const lastResponseTime = 2 * time.Second
 
-// awaitDrain is --wait. It polls, because a watch would send a busy pool's holders at every grant.
+// awaitDrain implements --wait: it returns once the slots that were taken out of service are free. It
+// polls, because a watch would send a busy pool's holders at every grant.
 func (ch *change) awaitDrain(ctx context.Context, c *client.Client) error {
 	began := time.Now()
 	deadline := began.Add(ch.wait.limit)

@@ -38,7 +38,8 @@ func matchesIn(p client.PoolInfo, selector string) ([]client.Slot, error) {
 	return matches, nil
 }
 
-// keepOnly drops the other slots from the lists of a view. Its counts still describe the whole pool.
+// keepOnly removes all slots but the matches from the lists of a view. The view's counts still describe
+// the whole pool.
 func (v *View) keepOnly(matches []client.Slot) {
 	isOther := func(number uint64) bool {
 		return !slices.ContainsFunc(matches, func(slot client.Slot) bool { return slot.Number == number })
@@ -53,7 +54,8 @@ type selection struct {
 	Skipped []disabledView `json:"skipped" doc:"the other chosen slots that are disabled, and stay so"`
 }
 
-// choose returns the names of the matches of --select that are wanted, and records those slots as changed.
+// choose returns the names of the slots that match --select and for which wanted is true. It records
+// those slots as changed.
 func (ch *change) choose(wanted func(slot uint64) bool) (names []string) {
 	for _, slot := range ch.matches {
 		if wanted(slot.Number) {
@@ -63,8 +65,9 @@ func (ch *change) choose(wanted func(slot uint64) bool) (names []string) {
 	return names
 }
 
-// selectionIn sorts the chosen slots by what the change has done. after is nil if the pool could not be
-// read, and it is then unknown whether an enabled slot has another reason.
+// selectionIn divides the chosen slots into changed and skipped ones. after is the pool after the
+// change, or nil if it could not be read. It is then unknown whether an enabled slot stays disabled for
+// another reason.
 func (ch *change) selectionIn(after *View) *selection {
 	s := &selection{Changed: []string{}, Skipped: []disabledView{}}
 	if after == nil {
@@ -90,7 +93,8 @@ func (ch *change) selectionIn(after *View) *selection {
 	return s
 }
 
-// skippedLines names the skipped slots, with a line for each text. s may be nil.
+// skippedLines names the skipped slots, with one line for each reason why they are still disabled. s may
+// be nil.
 func (s *selection) skippedLines(w io.Writer) {
 	if s == nil {
 		return

@@ -35,7 +35,7 @@ func shortageTable(w io.Writer, all []View) {
 	output.Line(w, shortageAdvice)
 }
 
-// unlistedWaiters counts the waiters of the shortages that the server does not list.
+// unlistedWaiters counts the waiters in those shortages that the server has left out of its list.
 func (v View) unlistedWaiters() uint64 {
 	n := v.ShortWaiters
 	for _, s := range v.Shortages {

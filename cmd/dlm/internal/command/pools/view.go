@@ -131,7 +131,7 @@ func slotsOf(l client.LockInfo) (slots []slotView) {
 		for _, slot := range party.Slots {
 			holders[slot] = &party
 		}
-		party.Slots, party.SlotNames = nil, nil // each of its slots would repeat the list
+		party.Slots, party.SlotNames = nil, nil // or the output would repeat this list for each slot
 	}
 	for slot := range uint64(dlmv1.MaxPoolSlots) {
 		if pool.SlotInService(slot) || holders[slot] != nil || pool.SlotDisabled(slot) {
@@ -155,7 +155,7 @@ func slotState(inService, held bool) string {
 	return "disabled"
 }
 
-// poolTable writes a table of pools, and one of their slots' reasons if there are any.
+// poolTable writes a table of pools, and a second table with the reasons of any disabled slots.
 func poolTable(w io.Writer, all []View) {
 	output.Line(w, "POOL", "STATE", "SIZE", "IN-SERVICE", "TAKEN", "DRAINING", "WAITERS")
 	for _, v := range all {
@@ -197,7 +197,7 @@ func slotTable(w io.Writer, v View) {
 
 func (s slotView) dirtyCell() string {
 	switch {
-	case s.Dirty == nil, s.Holder != nil && !s.Holder.Kept: // the release will decide
+	case s.Dirty == nil, s.Holder != nil && !s.Holder.Kept: // a held slot is clean or dirty only after its release
 		return "-"
 	case *s.Dirty:
 		return "yes"

@@ -14,8 +14,9 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// waitFlag is --wait with an optional duration. The parser takes an optional value only after "=",
-// but all other commands accept "--wait 10m". So the flag claims a surplus argument that follows it.
+// waitFlag is --wait with an optional duration. The parser takes an optional value only after "=", but
+// all other commands accept "--wait 10m". So if an extra argument follows the flag, waitFlag takes it as
+// the duration.
 type waitFlag struct {
 	flags   *pflag.FlagSet
 	given   bool
@@ -77,7 +78,7 @@ func isName(args []string, at int) bool {
 }
 
 // mayBeSlot reports whether the word after the flag could be meant as one of several slots. A final
-// "--wait 0" after the slots is the usual way to look only once.
+// "--wait 0" after the slots is the usual way to check the slots once without waiting.
 func mayBeSlot(args []string, at int) bool {
 	finalZero := args[at] == "0" && at == len(args)-1
 	return at > 0 && isNumber(args[at]) && !finalZero

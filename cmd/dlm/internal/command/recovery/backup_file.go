@@ -15,7 +15,8 @@ import (
 	"dlm/internal/wholefile"
 )
 
-// backupTo writes a temporary file, and renames it once it is complete, synced and verified.
+// backupTo has write fill a temporary file, and renames that file to name once it is complete, synced
+// and verified. It replaces an existing file only with force.
 func backupTo(name string, force bool, write func(io.Writer) error) (v BackupView, err error) {
 	exists := fmt.Errorf("%s already exists; choose another name, or use --force to replace it", human.Printable(name))
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
@@ -76,8 +77,8 @@ func publish(temp, name string, replace bool) error {
 	return err
 }
 
-// verifyWritten reopens the temporary file, because some network shares cannot read a file that is
-// open for writing.
+// verifyWritten verifies the backup in a file. It opens the file anew, because some network shares
+// cannot read a file that is open for writing.
 func verifyWritten(temp string) (BackupView, error) {
 	f, err := os.Open(temp)
 	if err != nil {

@@ -16,8 +16,9 @@ import (
 // backupAttempts lets a backup to a file outlast a rolling restart of five voters.
 const backupAttempts = 6
 
-// takeOnce calls stream, and diagnoses an interruption. A leader that steps down just closes its
-// connections, so only the next leader's term reveals the change.
+// takeOnce makes one attempt to copy a backup to w. If the transfer is interrupted, it finds out whether
+// the leader has changed. A leader that steps down just closes its connections, so only the next
+// leader's term reveals the change.
 func (b *serverBackup) takeOnce(ctx context.Context, w io.Writer) error {
 	out := &headWriter{w: w}
 	err := b.stream(ctx, out)
@@ -35,7 +36,8 @@ func (b *serverBackup) takeOnce(ctx context.Context, w io.Writer) error {
 	})
 }
 
-// BackupToFile calls backupTo, and starts over after an interruption.
+// BackupToFile stores the backup that write produces in the named file, and verifies it. It starts over
+// after an interruption, up to backupAttempts times in all.
 func BackupToFile(name string, force bool, write func(io.Writer) error) (BackupView, error) {
 	return retryInterrupted(func() (BackupView, error) { return backupTo(name, force, write) })
 }

@@ -13,13 +13,14 @@ import (
 	"dlm/cmd/dlm/internal/view/explain"
 )
 
-// confirmTimeout applies if --connect-timeout is unlimited, because the backup is already done.
+// confirmTimeout bounds confirm if --connect-timeout is unlimited. The backup is already stored by then,
+// so dlm must not hang.
 const confirmTimeout = time.Minute
 
 // serverBackup is a backup of a running cluster.
 type serverBackup struct {
 	g       *cli.Globals
-	client  *client.Client       // nil at first. All calls share it, because a token from a pipe can be read only once
+	client  *client.Client       // dialed once, because a piped access token can be read only once
 	toFile  bool                 // if so, the server records the backup only after confirm
 	receipt client.BackupReceipt // of the latest attempt
 }
@@ -37,8 +38,9 @@ func (b *serverBackup) stream(ctx context.Context, w *headWriter) error {
 	if err == nil || len(w.head) > 0 || exit.CodeOf(err) != exit.Failed {
 		return err
 	}
-	// The server may be unable to check the permission for now, and that refusal has no type. As an
-	// ordinary call, the same check waits for the server, and fails as in any other command.
+	// The server may have been temporarily unable to check the caller's permission, and that error
+	// cannot be told from others. So check the permission with an ordinary call, which retries until the
+	// server can answer and fails with the usual errors. Then request the backup again.
 	bounded, cancel := b.g.WithTimeout(ctx)
 	defer cancel()
 	if _, err := b.client.TestRight(bounded, "", "operate", ""); err != nil {

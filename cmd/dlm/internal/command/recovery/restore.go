@@ -100,8 +100,8 @@ was ever granted.
 
 const nowUsage = "grant locks immediately, which is unsafe unless all clients are stopped or their resources check fencing tokens"
 
-// checkRestoreWait requires --wait or --now. There is no safe default: a backup does not have the TTLs of
-// later sessions, which may be as long as a day.
+// checkRestoreWait requires --wait or --now. There is no safe default: a backup does not know the TTLs
+// of sessions that were opened after it, which may be as long as a day.
 func checkRestoreWait(check, now bool, wait time.Duration) error {
 	switch {
 	case check && (now || wait > 0):

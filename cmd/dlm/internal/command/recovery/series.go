@@ -23,7 +23,7 @@ import (
 //	dlm-000042-20270101T031700Z-5f0c21ab.backup
 //	    number UTC time         start of the cluster ID
 //
-// The number orders them. The time is only for people, because a clock can go back.
+// The number orders the backups. The time is only for people, because a clock can go back.
 type series struct {
 	dir     string
 	now     func() time.Time
@@ -47,7 +47,7 @@ func (f seriesFile) compare(other seriesFile) int {
 	return cmp.Or(cmp.Compare(f.number, other.number), cmp.Compare(f.path, other.path))
 }
 
-// describe reads only the header.
+// describe summarizes the backup from its header, without verifying the rest.
 func (f seriesFile) describe() (BackupView, error) {
 	info, err := os.Lstat(f.path)
 	if err != nil {
@@ -69,7 +69,7 @@ func (f seriesFile) describe() (BackupView, error) {
 	return newBackupView(f.path, info.Size(), h), err
 }
 
-// parseAnyHeader also accepts a newer format, as verifyWritten does.
+// parseAnyHeader parses a backup's header. It also accepts a format that is newer than this dlm.
 func parseAnyHeader(head []byte) (offline.BackupHeader, error) {
 	h, err := offline.ParseBackupHeader(head)
 	if offline.IsNewerBackup(err) {
@@ -117,7 +117,8 @@ func (s series) describeAll(files []seriesFile) []BackupView {
 // errCannotPrune is the only error of add after which the new backup exists.
 var errCannotPrune = errors.New("cannot remove older backups")
 
-// add writes and verifies a backup, and then removes those of its cluster that exceed keep.
+// add writes and verifies a backup, and then removes all but the newest keep backups of the same
+// cluster.
 func (s series) add(keep uint64, write func(io.Writer) error) (BackupView, error) {
 	if _, err := s.files(); err != nil { // before the server does any work
 		return BackupView{}, err
@@ -152,7 +153,7 @@ func (s series) create(write func(io.Writer) error) (seriesFile, BackupView, err
 	return file, v, err
 }
 
-// publishNext gives the file temp a number above all others.
+// publishNext renames the file temp into the series, with a number above those of all other backups.
 func (s series) publishNext(temp, cluster string) (seriesFile, error) {
 	files, err := s.files()
 	if err != nil {
@@ -172,8 +173,9 @@ func (s series) publishNext(temp, cluster string) (seriesFile, error) {
 	}
 }
 
-// prune keeps the added backup and keep-1 of those that it supersedes. It looks only at files that
-// sort before the added one, so two overlapping runs cannot each remove the other's.
+// prune removes the backups that the added one supersedes, except for the newest keep-1 of them. It
+// looks only at files that sort before the added one, so two overlapping runs cannot each remove the
+// other's backup.
 func (s series) prune(added seriesFile, v BackupView, keep uint64) (removed []string, err error) {
 	files, err := s.files()
 	if err != nil {
@@ -182,7 +184,8 @@ func (s series) prune(added seriesFile, v BackupView, keep uint64) (removed []st
 	earlier := slices.DeleteFunc(files, func(f seriesFile) bool {
 		return f.cluster != added.cluster || f.compare(added) >= 0
 	})
-	// The backup of a slow run or of a lagging member supersedes none that has later writes.
+	// The new backup may come from a slow run or a lagging member, so spare any backup with later
+	// writes.
 	superseded := slices.DeleteFunc(s.describeAll(earlier), func(old BackupView) bool {
 		return old.ClusterID != v.ClusterID || old.Index > v.Index
 	})

@@ -14,8 +14,8 @@ import (
 	"dlm/wal/osfs"
 )
 
-// createFreeingSpace calls create. If the volume is full, it removes the backups beyond keep, and
-// tries once more.
+// createFreeingSpace writes a new backup into the series. If the volume is full, it removes all but the
+// cluster's newest keep backups, and tries once more.
 func (s series) createFreeingSpace(keep uint64, write func(io.Writer) error) (seriesFile, BackupView, error) {
 	var first headWriter
 	file, v, err := s.create(func(w io.Writer) error {
@@ -28,7 +28,7 @@ func (s series) createFreeingSpace(keep uint64, write func(io.Writer) error) (se
 	}
 	surplus, checkErr := s.surplus(header, keep)
 	if checkErr != nil {
-		// Not wrapped, because the exit code is that of the full volume.
+		// checkErr is not wrapped, because the full volume must decide the exit code.
 		return file, v, fmt.Errorf("%w\nNo backup was removed: %v", err, checkErr)
 	}
 	removed, removeErr := removeBackups(surplus)
@@ -61,8 +61,9 @@ func (s series) adviceOnFullVolume(cluster offline.BackupHeader, keep uint64) st
 	return advice + ". It needs space for one backup more than --keep"
 }
 
-// surplus returns the backups that the newest keep of their cluster supersede. If there are any, it
-// verifies those newest ones first.
+// surplus returns the cluster's backups that may be removed because newer ones supersede them. keep is
+// the number of newest backups that stay. If there are older ones, surplus first verifies those that
+// stay.
 func (s series) surplus(cluster offline.BackupHeader, keep uint64) ([]BackupView, error) {
 	all, err := s.ofCluster(cluster)
 	older := allButLast(all, keep)
@@ -80,7 +81,8 @@ func (s series) surplus(cluster offline.BackupHeader, keep uint64) ([]BackupView
 }
 
 // ofCluster returns a cluster's backups, oldest first. It includes a file whose name fits and whose
-// header is unreadable, because that may be a corrupt one. Such a file has no ClusterID.
+// header is unreadable, because that may be a corrupt backup of this cluster. Such a file has no
+// ClusterID.
 func (s series) ofCluster(cluster offline.BackupHeader) ([]BackupView, error) {
 	files, err := s.files()
 	var views []BackupView

@@ -13,8 +13,9 @@ import (
 	"dlm/wal/osfs"
 )
 
-// partialBackup is a backup of a series while it is being written. It lies in a temporary directory
-// that its process keeps locked, so the next run can tell a killed run from a slow one without a clock.
+// partialBackup is a backup that `dlm backup --keep` is still writing (see series). It lies in a
+// temporary directory that its process keeps locked, so the next run can tell a killed run from a slow
+// one without a clock.
 type partialBackup struct {
 	parent string
 	warn   func(error)
@@ -59,7 +60,8 @@ func (p *partialBackup) begin() error {
 	if err != nil {
 		return err
 	}
-	// A share without locks can still take backups. Other runs then cannot lock either, and only warn.
+	// A share without locks can still take backups. Other runs then cannot lock the directory either, so
+	// they warn about it instead of deleting it.
 	p.unlock, _ = osfs.Lock(p.dir)
 	p.file, err = os.OpenFile(filepath.Join(p.dir, partialFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

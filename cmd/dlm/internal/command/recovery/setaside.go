@@ -73,7 +73,8 @@ func setAside(dir, base string) (to string, err error) {
 	return to, osfs.New().SyncDir(filepath.Dir(dir))
 }
 
-// setAsideEarlierRecovery frees the two names that a recovery of dir needs.
+// setAsideEarlierRecovery renames DIR.former and DIR.new, which an earlier `dlm members recover` may
+// have left, because a new recovery needs both names.
 func setAsideEarlierRecovery(dir string) error {
 	dir = filepath.Clean(dir)
 	for _, left := range []string{dir + offline.FormerSuffix, dir + ".new"} {

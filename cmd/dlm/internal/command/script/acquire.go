@@ -112,7 +112,8 @@ func runAcquire(
 		return err
 	}
 	if ok {
-		// If the dial fails, this process has outlived that dlm, and needs a hold of its own.
+		// If the dial fails, the enclosing `dlm lock` has exited, and this process needs a hold of its
+		// own.
 		if control, err := enclosing.Dial(a); err == nil {
 			control.Close()
 			return errHeldByEnclosing(a, f)
@@ -208,7 +209,8 @@ func acquireInSession(
 		err = waitInSession(ctx, g, attached, name, f, opts)
 		switch {
 		case err == nil:
-		// Attach again and keep the turn, so that no command fences us before the hold is printed.
+		// Attach again. The script's other commands on this machine then wait, so none of them can take
+		// over the session before the hold is printed.
 		case errors.Is(err, client.ErrFenced), errors.Is(err, errRevokedMeanwhile):
 			// The next iteration reports a revocation, and releases a grant that has raced with it.
 			if f.TimedWait {
@@ -230,7 +232,7 @@ func waitInSession(
 	ctx context.Context, g *cli.Globals, attached *scripthold.Attachment, name string, f *acquiring.Flags,
 	opts []client.LockOption,
 ) error {
-	held := attached.Session.Locks() // before the check, so that no revocation falls between the two
+	held := attached.Session.Locks() // before the check, so that no revocation is missed
 	defer warnOfHoldLimits(attached.Session)
 	check, cancel := f.WithResponseDeadline(ctx)
 	defer cancel()
@@ -247,8 +249,8 @@ func waitInSession(
 	return err
 }
 
-// abandonAcquire undoes an acquire or a pending upgrade in a script's session, and detaches. l is the
-// lock to release, or nil.
+// abandonAcquire undoes an acquire, or a wait to make a shared hold exclusive, in a script's session,
+// and detaches. l is the lock to release, or nil.
 func abandonAcquire(attached *scripthold.Attachment, l *client.Lock) {
 	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(acquiring.ReleaseTimeout))
 	defer cancel()
@@ -259,9 +261,9 @@ func abandonAcquire(attached *scripthold.Attachment, l *client.Lock) {
 	attached.Detach()
 }
 
-// flushRequests waits until the server has the client library's background requests: the cancellation
-// of an abandoned acquire, and then the release if the lock was granted anyway. Each of the two is
-// sent ahead of one keep-alive.
+// flushRequests waits until the server has the client library's background requests: the cancellation of
+// an abandoned acquire, and then the release if the lock was granted anyway. The library sends each of
+// them before the next keep-alive, so two keep-alives suffice.
 func flushRequests(ctx context.Context, s *client.Session) {
 	for range 2 {
 		if _, err := s.Request(ctx, "settle", scripthold.KeepAlive()); err != nil {
@@ -288,7 +290,8 @@ func renewHold(
 	return viewHold(ctx, g, c, s, l)
 }
 
-// renewAll is like renewHold, but then fails if any lock of the session is revoked.
+// renewAll renews the session and, unless limit is 0, the hold limit of l. It fails if any lock of the
+// session is revoked, and warns of locks whose hold limits have expired.
 func renewAll(
 	ctx context.Context, g *cli.Globals, attached *scripthold.Attachment, l *client.Lock, limit time.Duration,
 ) (HoldView, error) {
@@ -303,7 +306,7 @@ func renewAll(
 		return HoldView{}, err
 	}
 	defer warnOfHoldLimits(attached.Session)
-	var warning sync.WaitGroup // the two reads share a round trip
+	var warning sync.WaitGroup // the warning's read runs in parallel with that of viewHold
 	defer warning.Wait()
 	warning.Go(func() { warnOfEarlierHoldLimits(ctx, attached.Session) })
 	return viewHold(ctx, g, attached.Client, attached.Session, l)

@@ -162,7 +162,8 @@ func runChange(g *cli.Globals, h scripthold.Hold, f *changeFlags, opts []client.
 		err = upgrade(ctx, g, attached, l, f, opts)
 		switch {
 		case err == nil:
-		// Attach again and keep the turn, so that no command fences us before we read the new token.
+		// Attach again. The script's other commands on this machine then wait, so none of them can take
+		// over the session before we read the new token.
 		case errors.Is(err, client.ErrFenced):
 			if f.TimedWait {
 				f.Wait = max(f.Wait-time.Since(began), time.Millisecond)

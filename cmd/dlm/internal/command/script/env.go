@@ -70,7 +70,7 @@ DLM_SERVER is not enough: name one.`,
 	return cmd
 }
 
-// revealsToken reports whether a token was given in place of a file's name or an address.
+// revealsToken reports whether an access token was given in place of a file's name or an address.
 func revealsToken(v config.Variable) bool {
 	if redact.WholeTokens(v.Value) == v.Value {
 		return false

@@ -19,7 +19,7 @@ type dialect struct {
 	set   func(name, value string) string
 	unset func(name string) string
 	// fail returns code that fails with an exit code. It changes no variable, because an exit trap may
-	// still need those of an earlier acquire.
+	// still need the variables of an earlier acquire.
 	fail func(code int) string
 	// endScript returns code that exits, unless the shell is interactive.
 	endScript func(code int) string
@@ -130,10 +130,11 @@ func ShellFor(args []string) string {
 	return ""
 }
 
-// FailingCode returns code that fails with an exit code in a shell that ShellFor has named.
+// FailingCode returns shell code that fails with the given exit code. shell is a result of ShellFor.
 func FailingCode(shell string, code int) string { return dialects[shell].fail(code) }
 
-// EndingCode is like FailingCode, but also ends a script that does not check the result.
+// EndingCode returns shell code that exits a script with the given exit code, even if the script does
+// not check the result. In an interactive shell the code only fails.
 func EndingCode(shell string, code int) string {
 	return dialects[shell].endScript(code) + "; " + FailingCode(shell, code)
 }

@@ -36,13 +36,14 @@ func (m slotMarks) check() error {
 
 func (m slotMarks) reason() string { return cmp.Or(m.why, dlmv1.HolderReason) }
 
-// applyTo prepares the release of a hold. That release reports it if the hold is lost.
+// applyTo sets the marks that the release of l will send. It ignores the error for a lost hold, because
+// the release reports that.
 func (m slotMarks) applyTo(l *client.Lock) error {
 	if (m.clean || m.disable) && len(l.NamedSlots()) == 0 {
 		return exit.Usagef("--clean and --disable need named slots, and this hold of %q has none\n"+
 			"The lock is still held. Release it without these flags", l.Name())
 	}
-	if m.clean && !m.disable { // the server may refuse to disable them
+	if m.clean && !m.disable { // never both: if disabling is refused, the slots must stay dirty
 		_ = l.MarkClean()
 	}
 	if m.disable {

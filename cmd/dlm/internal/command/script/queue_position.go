@@ -37,7 +37,7 @@ func keepQueuePosition(
 			return
 		}
 		if !acquiring.GotDirtySlot(l) {
-			_ = l.MarkClean() // the placeholder has not used them
+			_ = l.MarkClean() // the placeholder has not used the slots
 		}
 		if token, err := l.HandOver(ctx, session); token != 0 || err != nil {
 			return

@@ -78,7 +78,8 @@ even without --hold-limit, using its original duration.`,
 			if err != nil {
 				return err
 			}
-			// If this blocked, the script would resume after the lease that it was promised.
+			// PrintResult has a timeout: if printing blocked, the script could resume after its lease
+			// has expired.
 			return stdio.PrintResult(ctx, func() error { return out.Print(v, holdTable(v)) })
 		},
 	}

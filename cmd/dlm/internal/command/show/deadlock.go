@@ -77,7 +77,8 @@ func checkDeadlock(g *cli.Globals, out output.Format, readable bool) error {
 	})
 }
 
-// readWaits builds the graph of a listing. Unlike client.CheckDeadlock, it includes distant deadlines.
+// readWaits builds the wait-for graph of the listed locks. Unlike client.CheckDeadlock, it also includes
+// the waits that a timeout or hold limit will end, but only after more than a minute.
 func readWaits(locks iter.Seq2[client.LockInfo, error]) (*deadlock.Graph, error) {
 	var contended []*deadlock.Lock
 	var now uint64

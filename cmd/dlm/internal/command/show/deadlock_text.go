@@ -46,9 +46,9 @@ func processName(session uint64, text string) string {
 	return human.Printable(strings.TrimSpace(program + " " + p.Host + "/" + p.PID))
 }
 
-// adviseOnCycle returns the end of a sentence, which is a command that breaks a cycle, and the
-// conditions for running it. It prefers to revoke a hold, which its holder can release at once. A
-// revoked session may block its locks until it expires.
+// adviseOnCycle returns a quoted command that breaks the cycle, followed by advice on running it. The
+// caller puts the text at the end of a sentence. It prefers to revoke a hold, which its holder can
+// release at once. A revoked session may block its locks until it expires.
 func adviseOnCycle(cycle []deadlock.Step) string {
 	at := max(0, slices.IndexFunc(cycle, func(s deadlock.Step) bool { return s.BlockerToken != 0 }))
 	wait, holderWait := cycle[at], cycle[(at+1)%len(cycle)]

@@ -171,7 +171,8 @@ func explainingExactName(source lockSource) lockSource {
 	}
 }
 
-// withExplanations keeps the listed state if the read fails, or if the waiters have gone meanwhile.
+// withExplanations reads a lock again, with the reasons why its waiters wait. It returns listed
+// unchanged if that read fails, or if the waiters have gone meanwhile.
 func withExplanations(ctx context.Context, c *client.Client, listed client.LockInfo) client.LockInfo {
 	ctx, cancel := cli.WithDetailTimeout(ctx)
 	defer cancel()
@@ -186,7 +187,8 @@ func readableLocksUnder(c *client.Client, prefix string) listing.Reader[client.L
 	return func(ctx context.Context) iter.Seq2[client.LockInfo, error] { return c.ReadableLocks(ctx, prefix) }
 }
 
-// locksUnder reads the locks whose names start with prefix, or else the one lock of that name.
+// locksUnder reads the locks whose names start with prefix, or, if that is denied, only the lock of
+// exactly that name.
 func locksUnder(c *client.Client, prefix string) listing.Reader[client.LockInfo] {
 	all := func(ctx context.Context) iter.Seq2[client.LockInfo, error] { return c.Locks(ctx, prefix) }
 	return listing.OrExactName(prefix, all, func(ctx context.Context) iter.Seq2[client.LockInfo, error] {

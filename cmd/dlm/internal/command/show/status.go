@@ -127,7 +127,8 @@ then prints the same output, names the lagging voters on standard error, and exi
 const openToAll = "The rule '" + acl.Everybody + "' lets every certificate and access token use all locks and files.\n" +
 	"Give each client its own rules, and remove that line; 'dlm help rights set' says how."
 
-// allowsEverybody reports whether the caller may read the permissions, and they have acl.Everybody.
+// allowsEverybody reports whether the caller may read the permissions, and these contain the rule
+// acl.Everybody.
 func allowsEverybody(ctx context.Context, c *client.Client) bool {
 	ctx, cancel := cli.WithDetailTimeout(ctx)
 	defer cancel()

@@ -10,8 +10,8 @@ import (
 	"dlm/client"
 )
 
-// Format returns a file that Parse reads as exactly these slots. The library's encoder would not escape
-// the invisible characters that Parse replaces in a pasted value.
+// Format returns a file that Parse reads as exactly these slots. The YAML library's encoder would not
+// escape the invisible characters that Parse replaces in a pasted value.
 func Format(pool string, slots []client.Slot) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "pool: %s\nslots:\n", scalar(pool))

@@ -24,7 +24,7 @@ type Inventory struct {
 
 type parser struct {
 	yamlfile.File
-	hasEscapes bool // a program has written the file, so its values in double quotes are exact
+	hasEscapes bool // the file has \u escapes, so a program wrote it: keep double-quoted values exact
 }
 
 // Parse reads a file, and applies all rules that do not depend on the cluster. Errors start with path.
@@ -155,7 +155,7 @@ func (p parser) text(key, value *yaml.Node) (string, error) {
 		problem = `must have the form "KEY: VALUE", with a space after the colon`
 	case value.Value == "" && value.Style == 0: // as in "{sims: a,b}" and "color: #fff"
 		problem = `has no value; a value has no commas, and needs quotes if it is empty or starts with # or &`
-	case yamlfile.IsNull(value): // as a text, it would match "sim!="
+	case yamlfile.IsNull(value): // the text "null" would match a selector such as "sim!="
 		problem = `is null; leave the key out, or put the value in quotes if it is a text`
 	case value.Style&yaml.DoubleQuotedStyle != 0 && p.hasEscapes:
 		return value.Value, nil

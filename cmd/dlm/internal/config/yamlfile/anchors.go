@@ -24,8 +24,8 @@ func Items(n *yaml.Node) (all []*yaml.Node) {
 	return all
 }
 
-// OnlyDefinesAnchors reports whether an unknown key at the top exists for others to refer to. Compose
-// files start such a key with "x-", and CI files with a dot.
+// OnlyDefinesAnchors reports whether an unknown key at the top exists only to define YAML anchors that
+// the rest of the file uses. Compose files start such a key with "x-", and CI files with a dot.
 func OnlyDefinesAnchors(key, value *yaml.Node) bool {
 	anchored := value.Anchor != "" && value.Kind != yaml.ScalarNode
 	return anchored || strings.HasPrefix(key.Value, "x-") || strings.HasPrefix(key.Value, ".")

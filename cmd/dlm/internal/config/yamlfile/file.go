@@ -16,8 +16,9 @@ func (f File) Errorf(n *yaml.Node, format string, args ...any) error {
 	return fmt.Errorf("%s:%d: %s", f, n.Line, fmt.Sprintf(format, args...))
 }
 
-// ShapeErrorf is Errorf for a node of the wrong kind or place. A table parses as one text, and a line
-// that is indented with no-break spaces parses as a key, so the error also states the Form.
+// ShapeErrorf is Errorf for a node of the wrong kind or in the wrong place. It appends Form, the
+// description of a valid file, because a wrong format causes such errors: CSV parses as a single text,
+// and a line that is indented with no-break spaces parses as a key.
 func (f File) ShapeErrorf(n *yaml.Node, format string, args ...any) error {
 	return fmt.Errorf("%w\n%s", f.Errorf(n, format, args...), Form)
 }
@@ -42,7 +43,8 @@ func (f File) Only(all []*yaml.Node) (*yaml.Node, error) {
 	return all[0], nil
 }
 
-// EachEntry visits a mapping, and refuses a repeated key. visit must refuse a key that is unsafe to quote.
+// EachEntry calls visit for each entry of a mapping, and refuses a repeated key. That error quotes the
+// key, so visit must refuse any key that could be a secret.
 func (f File) EachEntry(n *yaml.Node, visit func(key, value *yaml.Node) error) error {
 	if IsNull(n) {
 		return nil

@@ -18,10 +18,12 @@ const Form = "The file must be YAML or JSON, not CSV or a spreadsheet, and in UT
 
 const quoteAdvice = `A value with : ? * & @ or a bracket may need single quotes, as in '[::1]:50051'.`
 
-// anchorName is the only part of a file that the parser quotes. It may be a secret that starts with *.
+// anchorName matches the only part of a file that the parser's errors quote. Documents removes it,
+// because a secret that starts with * parses as the name of an anchor.
 var anchorName = lazy.Regexp(`anchor '.*'`)
 
-// Documents returns the top node of each document that is not empty. The parser decodes the text.
+// Documents returns the top node of each document that is not empty. The YAML parser detects the
+// encoding, UTF-8 or UTF-16.
 func (f File) Documents(data []byte) (all []*yaml.Node, err error) {
 	decoder := yaml.NewDecoder(strings.NewReader(asYAML11(string(data))))
 	for {

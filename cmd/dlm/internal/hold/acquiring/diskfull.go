@@ -29,8 +29,8 @@ const (
 
 // DiskNeed describes the space that a request needs.
 type DiskNeed struct {
-	Level uint64 // from which servers reject the request
-	File  string // of an append, which needs inodes only if that file is new
+	Level uint64 // the disk level from which servers reject the request
+	File  string // the file of an append, which needs a free inode only if the file is new
 }
 
 // RunWatchingDisk runs a request that servers may reject for lack of disk space. After a second, it
@@ -44,7 +44,8 @@ func RunWatchingDisk(
 	return runWatchingDisk(ctx, g, nil, f, need, run)
 }
 
-// runWatchingDisk asks about the disks through c. If that is nil, it opens a connection of its own.
+// runWatchingDisk implements RunWatchingDisk. It reads the members' disk levels through c, or through a
+// connection of its own if c is nil.
 func runWatchingDisk(
 	ctx context.Context, g *cli.Globals, c *client.Client, f *Flags, need DiskNeed, run func(context.Context) error,
 ) error {
@@ -59,7 +60,7 @@ func runWatchingDisk(
 	<-done
 	shortage := g.DiskShortage.Load()
 	ended := errors.Is(context.Cause(ctx), explain.ErrDiskFull) || errors.Is(err, context.DeadlineExceeded)
-	lacksCause := err != nil && !errors.Is(err, client.ErrDiskFull) // a control socket does not report it
+	lacksCause := err != nil && !errors.Is(err, client.ErrDiskFull) // an enclosing dlm does not relay the cause
 	if ended && lacksCause && shortage != nil {
 		err = &client.Error{Reason: dlmv1.Reason_REASON_DISK_FULL, Detail: *shortage}
 	}
@@ -109,7 +110,7 @@ func watchDisk(ctx context.Context, g *cli.Globals, c *client.Client, f *Flags, 
 		case err != nil && expired:
 			end(context.DeadlineExceeded)
 			return
-		case err != nil && need.Level != DiskRejectsSessions: // while a session opens, showNoResponse reports this
+		case err != nil && need.Level != DiskRejectsSessions: // while a session opens, other code reports this
 			why = "no server responds"
 		}
 		waited := time.Since(began)
@@ -131,7 +132,7 @@ func findShortage(ctx context.Context, g *cli.Globals, c *client.Client, need Di
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	all, err := memberview.List(ctx, c)
-	if errors.Is(err, client.ErrTokenExpired) { // such a token may still append
+	if errors.Is(err, client.ErrTokenExpired) { // an expired access token may still append
 		err = nil
 	}
 	lacksInodes := func(v memberview.Member) bool { return v.DiskLacksInodes }
@@ -154,8 +155,9 @@ func findShortage(ctx context.Context, g *cli.Globals, c *client.Client, need Di
 	return fmt.Sprintf(format, strings.Join(names, " and ")), nil
 }
 
-// blockingMembers returns the members whose disks cause requests of a level to be rejected: the leader,
-// or for an append the voters without which there is no healthy quorum.
+// blockingMembers returns the members whose full disks make the cluster reject a request. level is the
+// disk level from which the request is rejected. The result is the leader if its disk is that full.
+// Otherwise, for an append, it is the voters with full disks, if the healthy remainder is no quorum.
 func blockingMembers(all []memberview.Member, level uint64, needsNoInode bool) (blocking []memberview.Member) {
 	voters, withRoom := 0, 0
 	for _, v := range all {

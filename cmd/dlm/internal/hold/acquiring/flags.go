@@ -24,7 +24,8 @@ type Flags struct {
 	Try       bool
 	Shared    bool
 	exclusive bool
-	// mayMeanSlots says that the command has the flags for slots, and that none says how to take a pool.
+	// mayMeanSlots is set if the subcommand has --pool and --exclusive, but the user has asked neither
+	// for slots nor for the whole pool. A pool with named slots then refuses the acquire.
 	mayMeanSlots bool
 	Permits      uint64
 	Pool         bool
@@ -40,8 +41,8 @@ type Flags struct {
 	Owner        Owner
 }
 
-// Add registers the flags of an acquire. With hold, it includes those for a lock that outlasts a
-// single write.
+// Add registers the flags of an acquire. If hold is true, it adds the flags for modes, slots, hold limit
+// and lock-delay, which a subcommand that locks only for one write does not need.
 func (f *Flags) Add(g *cli.Globals, cmd *cobra.Command, hold bool) {
 	flags := cmd.Flags()
 	flags.Var(cmdline.PositiveDuration(&f.Ttl), "ttl", "lease duration (default: the cluster's default-ttl); "+
@@ -104,8 +105,8 @@ func (f *Flags) deadlineAt(now time.Time) time.Time {
 	return now.Add(f.Wait)
 }
 
-// WithRemainingWait limits an acquire to what is left of --wait. The server's timeout, which names the
-// holder, then arrives before dlm gives up by its own clock.
+// WithRemainingWait limits an acquire to what is left of --wait. The server's timeout error, which names
+// the holder, then arrives before dlm gives up by its own clock.
 func (f *Flags) WithRemainingWait(opts []client.LockOption) []client.LockOption {
 	if !f.TimedWait {
 		return opts
@@ -125,7 +126,8 @@ func (f *Flags) AddPermits(flags *pflag.FlagSet) {
 // TakesSlots reports whether the lock is used as a semaphore or a pool.
 func (f *Flags) TakesSlots() bool { return f.Permits > 0 || f.Pool }
 
-// Options returns the library's options, and records whose lock it is.
+// Options validates the flags, and returns the matching options of the client library. It stores o as
+// the lock's owner.
 func (f *Flags) Options(cmd *cobra.Command, o Owner) ([]client.LockOption, error) {
 	if cmd.Flags().Changed("label") {
 		_ = os.Setenv(envLabel, f.label) // nested commands belong to the same run

@@ -21,13 +21,14 @@ const envLabel = "DLM_LABEL"
 type Owner struct {
 	Program string
 	Pid     int
-	name    string // of the run; it replaces Program
+	name    string // from --label or DLM_LABEL; it replaces Program in the label
 }
 
 // Value is the default value of the owner's holds. Scripts rely on its form, HOST/PID.
 func (o Owner) Value() string { return label.HostAndPID(o.Pid) }
 
-// Label names the owner, and the sessions that wait for it because it runs under their locks.
+// Label returns the session's label. It names the owner, and lists the sessions under whose locks the
+// owner runs. The search for deadlocks assumes that those sessions wait for the owner.
 func (o Owner) Label() client.SessionOption { return client.WithDefaultLabel(o.labelText()) }
 
 // PlaceholderLabel is the label of a session that only keeps the owner's position in a queue.
@@ -52,8 +53,8 @@ func (o Owner) labelText() string {
 	return label.Command(o.Program, o.Pid, under)
 }
 
-// open opens a session with the owner's label. If that is too long for the cluster, it cuts the run's name,
-// because the search for deadlocks needs the rest.
+// open opens a session with the owner's label. If that is too long for the cluster, it shortens only the
+// name from --label, because the search for deadlocks needs the rest of the label.
 func (o *Owner) open(ctx context.Context, c *client.Client, opts ...client.SessionOption) (*client.Session, error) {
 	if o.name == "" {
 		return c.OpenSession(ctx, append(opts, o.Label())...)

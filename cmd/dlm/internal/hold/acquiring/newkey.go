@@ -9,11 +9,15 @@ import (
 	"dlm/cmd/dlm/internal/view/explain"
 )
 
-// keyPatience is longer than a server's minimum interval between two fetches of an issuer's keys.
+// When the issuer of a JWT starts to use a new signing key, the servers refuse the JWT until they have
+// fetched that key. This file retries the opening of a session meanwhile.
+
+// keyPatience is how long dlm waits for the key without --wait. It is longer than a server's minimum
+// interval between two fetches of an issuer's keys.
 const keyPatience = 15 * time.Second
 
-// awaitKey calls open within openContext. It repeats that while the servers respond, but lack the
-// key of the client's JWT. ctx must end with --wait.
+// awaitKey calls open under the timeout for opening a session. It tries again if that timeout expires
+// because the servers lack the signing key of the client's JWT. ctx must end when --wait expires.
 func (f *Flags) awaitKey(ctx context.Context, g *cli.Globals, c *client.Client, open func(context.Context) error) error {
 	for began := time.Now(); ; {
 		attempt, cancel := f.openContext(ctx, g, c)
@@ -36,5 +40,5 @@ func (f *Flags) waitsForKey(g *cli.Globals, waited time.Duration) bool {
 	case f.Try, g.ConnectGiven:
 		return false
 	}
-	return waited < keyPatience // a job without a limit must not hang while its issuer is down
+	return waited < keyPatience // a job without --wait must not hang while its issuer is down
 }

@@ -21,7 +21,8 @@ import (
 // to wait for its lock should wait for that too. A wrong address must still fail soon.
 
 // openContext bounds the opening of a session by --connect-timeout. With --wait, the default timeout no
-// longer applies once a member has answered, and dlm says why it waits. ctx must end with --wait.
+// longer applies once a member has answered, and dlm says why it waits. ctx must end when --wait
+// expires.
 func (f *Flags) openContext(ctx context.Context, g *cli.Globals, c *client.Client) (context.Context, context.CancelFunc) {
 	if f.Wait == 0 {
 		return g.WithTimeout(ctx)
@@ -41,7 +42,8 @@ func (f *Flags) openContext(ctx context.Context, g *cli.Globals, c *client.Clien
 	}
 }
 
-// reportOutage says why no session opens, until ctx ends. A log gets one line.
+// reportOutage says why no session opens, until ctx ends. If standard error is not a terminal, it prints
+// only one line.
 func reportOutage(ctx context.Context, g *cli.Globals, c *client.Client, answered *atomic.Bool) {
 	line := &stdio.StatusLine{}
 	defer line.Clear()

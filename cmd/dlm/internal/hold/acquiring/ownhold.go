@@ -30,14 +30,15 @@ func (f *Flags) RefuseOwnHold(ctx context.Context, g *cli.Globals, c *client.Cli
 			return exit.Usagef("this script already holds lock %q (session %d), so the command would wait for its own script\n"+
 				"To work under that hold, run the command without 'dlm lock'. To end the hold, first run:\n  %s",
 				name, script, cli.ReleaseCommand(name, own.GetToken(), script))
-		case err != nil && !errors.As(err, new(*client.Error)): // the acquire words a rejection better
+		case err != nil && !errors.As(err, new(*client.Error)): // the acquire will report a rejection better
 			return err
 		}
 	}
 	return nil
 }
 
-// ownHoldInTheWay returns the script's hold of a lock, if no release by anybody else would admit the acquire.
+// ownHoldInTheWay returns the script's hold of a lock, if the acquire could not be granted before that
+// hold ends. Otherwise it returns nil.
 func (f *Flags) ownHoldInTheWay(ctx context.Context, c *client.Client, name string, script uint64) (*dlmv1.Holder, error) {
 	l, err := c.GetLock(ctx, name)
 	at := slices.IndexFunc(l.GetHolders(), func(h *dlmv1.Holder) bool { return h.GetSession() == script && !h.GetKept() })

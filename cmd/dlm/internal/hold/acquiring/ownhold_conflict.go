@@ -10,10 +10,12 @@ import (
 	"dlm/internal/inventory"
 )
 
-// The server explains only queued acquires. RefuseOwnHold asks about an acquire that has not been sent,
-// and assumes that all holds but one have ended. This file answers that question from a lock's listing.
+// The server explains only queued acquires. RefuseOwnHold needs to know whether an acquire that has not
+// been sent would wait for one particular hold, even if all other holds had ended. This file works that
+// out from the lock's holders and waiters.
 
-// asWaiter returns the acquire as a queue would list it, but without its matches.
+// asWaiter describes the acquire as a waiter. It leaves out Matches, the slots that its selector
+// matches.
 func (f *Flags) asWaiter() *dlmv1.Waiter {
 	w := &dlmv1.Waiter{Selector: f.Selector}
 	switch {
@@ -35,7 +37,8 @@ func matchesIn(pool client.PoolInfo, w *dlmv1.Waiter) (matches inventory.Set) {
 	return matches
 }
 
-// waitsForHold reports whether a new waiter needs the end of a hold, by itself or behind a waiter that does.
+// waitsForHold reports whether the new waiter w must wait until hold ends, either directly or because it
+// queues behind a waiter that must.
 func waitsForHold(l client.LockInfo, w *dlmv1.Waiter, hold *dlmv1.Holder) bool {
 	if !l.GetPool().GetNamed() {
 		needsItsEnd := func(w *dlmv1.Waiter) bool { return conflicts(l, w, hold) }
@@ -50,7 +53,8 @@ func waitsForHold(l client.LockInfo, w *dlmv1.Waiter, hold *dlmv1.Holder) bool {
 	return !claimOf(w).Empty() && !fitsWithout(w, unavailable)
 }
 
-// conflicts reports whether a hold would block a waiter if the lock had no other. It is not for named pools.
+// conflicts reports whether hold would block w if it were the lock's only hold. It does not handle named
+// pools.
 func conflicts(l client.LockInfo, w *dlmv1.Waiter, hold *dlmv1.Holder) bool {
 	switch {
 	case hold.GetToken() == w.GetReplaces():
@@ -94,7 +98,8 @@ func matchesOf(w *dlmv1.Waiter) inventory.Set {
 	return inventory.FromBitmap(w.GetMatches())
 }
 
-// claimOf returns the slots that a waiter keeps from later ones: its matches, if it has enough.
+// claimOf returns the slots that are reserved for a waiter, and so unavailable to later waiters. These
+// are all slots that it can use, or none if those are too few for it.
 func claimOf(w *dlmv1.Waiter) inventory.Set {
 	if matches := matchesOf(w); matches.Len() >= w.GetWeight() {
 		return matches
@@ -102,7 +107,7 @@ func claimOf(w *dlmv1.Waiter) inventory.Set {
 	return inventory.Set{}
 }
 
-// fitsWithout reports whether a waiter can do without some slots.
+// fitsWithout reports whether a waiter could be granted even if the given slots were unavailable.
 func fitsWithout(w *dlmv1.Waiter, slots inventory.Set) bool {
 	if w.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE {
 		return slots.Empty()

@@ -12,9 +12,10 @@ import (
 	"dlm/internal/shell"
 )
 
-// permitsError words client.ErrPermits as a usage error.
+// permitsError turns client.ErrPermits into a usage error with advice.
 func (f *Flags) permitsError(ctx context.Context, c *client.Client, names []string, err error) error {
-	// An exclusive acquire has no other cause. Only a shared one needs the permission to read.
+	// An exclusive acquire gets ErrPermits only from a named pool. A shared one can get it for other
+	// reasons, so only then does dlm read the lock, which needs a permission.
 	if f.mayMeanSlots && (!f.Shared || hasNamedPool(ctx, c, names)) {
 		return exit.Unsafef(`%s
 To take any one slot, add:  --pool

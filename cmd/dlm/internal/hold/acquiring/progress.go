@@ -45,7 +45,8 @@ func ShowWait(ctx context.Context, g *cli.Globals, s *client.Session, names []st
 
 const (
 	firstLogDelay = 2 * stdio.ProgressDelay
-	// firstLogInterval doubles with each look, because each response lists the whole queue.
+	// firstLogInterval is the first pause between two polls if standard error is not a terminal. The
+	// pause doubles each time, because each response lists the whole queue.
 	firstLogInterval = time.Minute
 )
 
@@ -114,12 +115,12 @@ func (p *progress) firstPause() time.Duration {
 	return firstLogDelay
 }
 
-// waitStatus is the result of one look at a wait.
+// waitStatus is the result of one poll of why an acquire waits.
 type waitStatus struct {
 	name     string // the lock that is in the way, or else the first
 	others   int    // the number of further locks, if none is known to be in the way
 	obstacle obstacle
-	problem  string // if set, the cause is no lock
+	problem  string // a cause other than a lock, such as an outage; or ""
 }
 
 // lookAtWait asks the server why a session's acquire waits.
@@ -176,7 +177,8 @@ func (s waitStatus) terminalLine(waited time.Duration, columns int) string {
 func (s waitStatus) holdOf(session uint64) *dlmv1.Holder {
 	o := s.obstacle
 	holders := o.GetHolders()
-	// The server names only the oldest holds. Outside a pool, the unlisted ones are all the others.
+	// The server names only the oldest holds. Outside a pool, if it has left some out, then all of the
+	// lock's holds are in the way.
 	if o.GetUnlistedHolders() > 0 && o.isListed() && o.listing.GetPool() == nil {
 		holders = o.listing.GetHolders()
 	}

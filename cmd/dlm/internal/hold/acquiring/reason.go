@@ -16,8 +16,8 @@ import (
 type obstacle struct {
 	*dlmv1.Obstacle // nil if the server has named none
 
-	listing client.LockInfo // the response that had the explanation; it may be of another lock of the acquire
-	own     *dlmv1.Waiter   // the acquire in that listing
+	listing client.LockInfo // the response that had the explanation; with --and, it may describe another lock
+	own     *dlmv1.Waiter   // this command's acquire, as a waiter in listing
 }
 
 // obstacleIn returns the obstacle of a session's acquire, from the result of ExplainLock.
@@ -30,13 +30,13 @@ func obstacleIn(l client.LockInfo, session uint64) obstacle {
 	return obstacle{}
 }
 
-// isListed reports whether the listing is of the obstacle's lock.
+// isListed reports whether o.listing describes the lock that the obstacle is on.
 func (o obstacle) isListed() bool { return o.GetLock() == o.listing.GetLock() }
 
 // spanFormat prints the durations in a message.
 type spanFormat func(time.Duration) string
 
-// withoutSpans makes messages equal that differ only because time has passed.
+// withoutSpans omits durations, so that two messages compare equal if they differ only in elapsed time.
 func withoutSpans(time.Duration) string { return "" }
 
 // waitReason says why the acquire is waiting, to follow the lock's name. The blocker comes first,
@@ -57,7 +57,8 @@ func (o obstacle) waitReason(span spanFormat) string {
 	return ": " + strings.Join(append([]string{cause}, notes...), "; ")
 }
 
-// behindNext reports whether the next waiter is the one to name, rather than a holder.
+// behindNext reports whether the message should name the waiter at the front of the queue as the
+// blocker, rather than a holder.
 func (o obstacle) behindNext() bool {
 	if o.GetBehind() == nil {
 		return false
@@ -76,7 +77,8 @@ func (o obstacle) blocker() lockview.Party {
 	return lockview.Party{}
 }
 
-// oldestHolder prefers the listing's entry for the hold, because an obstacle omits its value and its slots.
+// oldestHolder returns the oldest holder that is in the way. It prefers that hold's entry in o.listing,
+// because an obstacle omits the hold's value and slots.
 func (o obstacle) oldestHolder() lockview.Party {
 	h, listed := o.GetHolders()[0], o.listing.GetHolders()
 	isSame := func(other *dlmv1.Holder) bool { return other.GetToken() == h.GetToken() }
@@ -116,7 +118,8 @@ func (o obstacle) supply() string {
 	return lockview.PoolSupply(lockview.PoolOf(o.listing), o.own.GetSlotsBelow())
 }
 
-// waitersAhead counts the waiters that are listed before the acquire, and an upgrade wherever it is listed.
+// waitersAhead counts the waiters that are queued before this acquire. A waiter that upgrades a shared
+// hold always counts, because it goes first.
 func (o obstacle) waitersAhead() (n int) {
 	for _, w := range o.listing.GetWaiters() {
 		if w.GetPlace() < o.own.GetPlace() || w.GetReplaces() != 0 {

@@ -15,10 +15,11 @@ import (
 	"dlm/internal/shell"
 )
 
-// ConfirmDisabled reports whether the release of a hold has disabled its slots for the reason why, and
-// warns if not. A release disables nothing if the hold or its permission was lost, or if the slot was
-// draining in log format 10. So it looks for the reason: a slot that is merely out of service may return
-// when its drain ends.
+// ConfirmDisabled reports whether the release of a hold has disabled its slots with the reason given in
+// why, and warns if not. A release disables nothing if the hold or its permission was lost, or if the
+// slot was draining in log format 10. It is not enough that a slot is out of service, because it may be
+// so for another reason, and return when that reason is removed. So ConfirmDisabled checks that each
+// slot has this reason.
 func ConfirmDisabled(l *client.Lock, why string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), giveup.OnServer(ReleaseTimeout))
 	defer cancel()

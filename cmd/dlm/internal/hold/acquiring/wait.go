@@ -30,7 +30,8 @@ func OpenSession(
 		return err
 	}
 	err = f.awaitKey(ctx, g, c, func(ctx context.Context) error {
-		// With a second connection each, the jobs that wait out an outage could crowd out the operator.
+		// Check the disks through c. If each job that waits out an outage opened a second connection,
+		// the jobs could use up the server's connections and lock out the operator.
 		return runWatchingDisk(ctx, g, c, f, DiskNeed{Level: DiskRejectsSessions}, open)
 	})
 	if err != nil {
@@ -60,7 +61,8 @@ func WaitForLock(
 	return locks[0], nil
 }
 
-// WaitForLocks is like WaitForLock, but acquires one or more locks atomically.
+// WaitForLocks acquires one or more locks atomically, and shows progress meanwhile. See WaitForLock for
+// the timeouts and errors.
 func WaitForLocks(
 	ctx context.Context, g *cli.Globals, c *client.Client, s *client.Session, names []string, f *Flags,
 	opts []client.LockOption,

@@ -39,37 +39,40 @@ type Request struct {
 	Token  uint64 // the token that the sender expects to be current
 	File   string
 	Data   []byte
-	Limit  time.Duration
-	Entry         // for "enter"; "mark" uses only Within
-	Socket uint64 // for "enter": the sender's supervise.SocketID
+	Limit  time.Duration // for "renew": the new hold limit
+	Entry                // for "enter"; "mark" uses only Within
+	Socket uint64        // for "enter": the sender's supervise.SocketID
 
 	Mark slotmark.Mark // for "mark"
 	Why  string
 
-	TokenProof []byte // asks for Response.AcceptedTokens
+	TokenProof []byte // asks for Response.AcceptedTokens; see proofOf
 }
 
+// Response is the enclosing dlm's answer to a Request.
 type Response struct {
-	Offset uint64
-	Entry  uint64
-	Slots  []uint64      // of the entry, or else of the hold
+	Offset uint64        // for "append": where the data begins in the file
+	Entry  uint64        // for "enter": the ID that the gate has given the nested command
+	Slots  []uint64      // for "enter" the nested command's slots, otherwise the hold's
 	Left   time.Duration // of the hold's lease
 	Shared bool
-	Code   int
+	Code   int // the exit code for Error, or 0
 	Error  string
 	Limit  uint64        // see ExceededLimit
 	Named  []client.Slot // describes Slots, for "enter" and "lease"
 
-	AcceptedTokens []string
+	AcceptedTokens []string // the JWTs that keep the session alive
 }
 
-// limitError is an error of the enclosing `dlm lock`. Its limit may be 0.
+// limitError is an error that the enclosing `dlm lock` has relayed. limit is the cluster's limit that
+// the request exceeded, or 0.
 type limitError struct {
 	error
 	limit uint64
 }
 
-// ExceededLimit returns the limit for which the server has rejected a request as invalid, or 0.
+// ExceededLimit returns the value of the cluster's limit, such as append-bytes, that a request has
+// exceeded. It returns 0 if err is no such rejection.
 func ExceededLimit(err error) uint64 {
 	if relayed, ok := errors.AsType[limitError](err); ok {
 		return relayed.limit
@@ -88,9 +91,11 @@ type Socket struct {
 	gate  gate
 	order requestOrder
 	marks marks
-	// nested keeps the lock for the commands that the gate admits.
+	// nested adds the commands that the gate (see gate.go) admits to the job, so that the lock is held
+	// until they have ended.
 	nested *supervise.Nested
-	// numbersSlots is set once an exclusive hold has found that its lock is not a pool.
+	// numbersSlots is set once an exclusive hold treats its lock as a plain semaphore, not a pool. The
+	// gate then numbers the slots of nested commands itself.
 	numbersSlots atomic.Bool
 }
 
@@ -112,7 +117,7 @@ func listenControl(l *client.Lock, held Entry, nested *supervise.Nested) (*Socke
 		}
 		s.lns = append(s.lns, ln)
 	} else {
-		// The path will be the address, so it must not contain the separators of envHeld.
+		// The path will be the address, so it must not contain the separators of DLM_HELD.
 		hasSeparator := func(p string) bool { return strings.ContainsAny(p, ", \t\n") }
 		parents = slices.DeleteFunc(append(parents, "/tmp"), hasSeparator)
 	}
@@ -252,8 +257,8 @@ func (s *Socket) run(ctx context.Context, req Request) (offset uint64, err error
 	return 0, fmt.Errorf("unknown operation %q", req.Op)
 }
 
-// enter admits a nested `dlm lock` of the same lock. The entry lasts until that process has exited, and
-// until its children, which inherit the connection, have closed it or become daemons. If the job has
+// enter admits a nested `dlm lock` of the same lock. The admission lasts until that process has exited,
+// and until its children, which inherit the connection, have closed it or become daemons. If the job has
 // ended, enter does not respond.
 func (s *Socket) enter(ctx context.Context, conn net.Conn, req Request, pid int) {
 	out := json.NewEncoder(conn)

@@ -31,8 +31,8 @@ type Hold struct {
 	Lock           string
 	Token, Session uint64
 	Address, Path  string // of its control socket
-	Server         string // that dlm's --server
-	Entry          uint64 // the gate entry that this process runs under, or 0 for the outermost command
+	Server         string // the --server of the dlm that owns the hold
+	Entry          uint64 // ID of the nested `dlm lock` that this process runs under, or 0; see gate
 }
 
 func (a Hold) String() string {
@@ -73,9 +73,9 @@ func Tokens() (tokens []uint64) {
 	return tokens
 }
 
-// Find returns the hold that an enclosing `dlm lock` has on the lock in our cluster. A
-// different --server may or may not be the same cluster. The token decides that, because a token is
-// granted only once.
+// Find returns the hold that an enclosing `dlm lock` has on the lock in our cluster. A different
+// --server may or may not be the same cluster. Find then asks our cluster whether the hold's fencing
+// token is current there, because a token is granted only once.
 func Find(g *cli.Globals, lock string) (a Hold, ok bool, err error) {
 	a, ok, err = enclosingHoldFromEnv(lock)
 	if !ok || err != nil || a.Server == g.Server {
@@ -170,7 +170,8 @@ func OwnsSession(session uint64) bool {
 	return session != 0 && (session == own && os.Getenv(EnvControl) != "" || slices.ContainsFunc(Holds(), isOwn))
 }
 
-// envScript has the DLM_SESSION of the calling script, which `dlm lock` replaces by its own.
+// envScript keeps the DLM_SESSION of the calling script, because `dlm lock` sets DLM_SESSION to its own
+// session.
 const envScript = "DLM_SCRIPT_SESSION"
 
 // ScriptSession returns the session of the innermost script with `dlm acquire` that this process runs

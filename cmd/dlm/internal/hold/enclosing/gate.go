@@ -9,9 +9,10 @@ import (
 	"dlm/cmd/dlm/internal/cli/exit"
 )
 
-// Entry describes how a `dlm lock` wants to hold a lock.
+// Entry describes how a `dlm lock` wants to hold a lock. Each nested `dlm lock` that the gate admits is
+// an entry, and gets an ID.
 type Entry struct {
-	Within          uint64 // the entry that it runs under, or 0 for the outermost command
+	Within          uint64 // the ID of the entry that it runs under, or 0 for the outermost command
 	Shared          bool
 	Permits, Weight uint64 // 0 unless it uses the lock as a semaphore
 	Pool            bool   // it has a Weight, but no Permits
@@ -19,27 +20,30 @@ type Entry struct {
 	Try             bool
 }
 
-// gate admits nested commands that each lock the same enclosing hold. Siblings exclude each other as
-// they would on the server, and a command nested in another does not wait for it. An exclusive command
-// also waits for those under other shared commands. It does not wait for these shared commands
-// themselves, because two of them that both want exclusive access would deadlock.
+// gate decides when a nested `dlm lock` may run under the enclosing hold of the same lock. Siblings,
+// which have the same parent, exclude each other as they would on the server. A command never waits for
+// one that encloses it. An exclusive command also waits for exclusive commands that run under other,
+// shared parents. It does not wait for those parents themselves, because two shared commands that each
+// start an exclusive one would then deadlock.
 //
 // Commands with --permits divide the weight of the nearest enclosing command with --permits, or all
 // permits under an exclusive hold. They never ask the server for more: outer commands that hold all
-// permits and wait for one more would deadlock. They divide its slots in the same way.
+// permits and wait for one more would deadlock. They divide its slots in the same way. The command whose
+// permits and slots they divide is called their lender.
 type gate struct {
 	lock  string
 	outer admitted // the hold on the server
 
-	foundPool atomic.Bool // see pool.go
+	foundPool atomic.Bool // the server has said that the lock is a pool
 
 	mu      sync.Mutex
-	last    uint64
-	inside  map[uint64]admitted
-	parents map[uint64]uint64 // each entry's Within, even after it has left
-	left    chan struct{}     // closed when an entry leaves
+	last    uint64              // the last ID given to an entry
+	inside  map[uint64]admitted // the running entries, by ID
+	parents map[uint64]uint64   // each entry's Within, even after it has left
+	left    chan struct{}       // closed when an entry leaves
 }
 
+// admitted is an entry that the gate has let in, or the outer hold.
 type admitted struct {
 	Entry
 	lender uint64 // the entry whose permits it uses, or 0 for the outer hold
@@ -49,7 +53,8 @@ type admitted struct {
 	lendable []client.Slot // the same, but dirty once they have been lent
 }
 
-// enter waits until the entry is admitted, unless it is a try or its command is gone.
+// enter waits until the entry is admitted, and returns its ID. It fails instead of waiting if e.Try is
+// set, or once gone is closed.
 func (g *gate) enter(e Entry, gone <-chan struct{}) (id uint64, err error) {
 	for {
 		id, left, err := g.try(e)

@@ -11,6 +11,9 @@ import (
 	"dlm/internal/inventory"
 )
 
+// This file divides a hold's named slots among nested `dlm lock` commands. See gate.go for entries and
+// lenders.
+
 // selectSlots returns the slots of a lender that match an entry's selector, or fails if they are too few.
 func (g *gate) selectSlots(from admitted, e Entry) (slots []uint64, err error) {
 	if len(from.named) == 0 {
@@ -31,11 +34,12 @@ func (g *gate) selectSlots(from admitted, e Entry) (slots []uint64, err error) {
 	return slots, nil
 }
 
-// SeparateAdvice follows the refusal of a nested command that may want a slot of its own.
+// SeparateAdvice is appended to the error for a nested command that may want a slot of its own.
 const SeparateAdvice = "For another kind of slot, nest a 'dlm lock' with --select and --separate: it gets a hold of its own"
 
-// adviseSeparate adds SeparateAdvice to a refusal, unless the hold has enough matches, or no named slots.
-// The nested command adds it, because the enclosing dlm's refusal does not have it.
+// adviseSeparate adds SeparateAdvice to a refusal if the enclosing hold has named slots, but too few of
+// them match the selector. It runs in the nested command, because the enclosing dlm sends its refusal
+// without that advice.
 func adviseSeparate(refusal error, e Entry, held []client.Slot) error {
 	if e.Selector == "" || len(held) == 0 || lockview.Matching(held, e.Selector).Len() >= e.Weight {
 		return refusal
@@ -43,8 +47,8 @@ func adviseSeparate(refusal error, e Entry, held []client.Slot) error {
 	return fmt.Errorf("%w\n%s", refusal, SeparateAdvice)
 }
 
-// lend describes slots for a nested command. Later nested commands get these slots as dirty, because the
-// gate does not learn how a command ends.
+// lend returns the names and attributes of slots that a nested command gets. Later nested commands get
+// these slots as dirty, because the gate does not learn how a command ends.
 func (a admitted) lend(slots []uint64) (named []client.Slot) {
 	for i, slot := range a.lendable {
 		if slices.Contains(slots, slot.Number) {

@@ -21,8 +21,9 @@ type runningRequest struct {
 	done   chan struct{}
 }
 
-// run calls f once the requests of all senders that have disconnected have ended. It fails instead if
-// this request's sender has disconnected, because a later request may have run already.
+// run cancels the earlier requests whose senders have disconnected, waits for them to end, and then
+// calls f. It fails instead if this request's sender has disconnected, because a later request may have
+// run already.
 func (o *requestOrder) run(ctx context.Context, conn net.Conn, f func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

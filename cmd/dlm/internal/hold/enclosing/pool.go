@@ -9,11 +9,12 @@ import (
 	"dlm/cmd/dlm/internal/cli/giveup"
 )
 
-// In a pool, nested commands divide only slots that the server has granted, because any other may be
-// out of service. As on the server, --permits then only bounds the numbers of a command's slots.
+// In a pool, nested commands divide only slots that the server has granted, because any other may be out
+// of service. As on the server, --permits then only bounds the numbers of a command's slots. See gate.go
+// for entries and lenders.
 
-// poolLookupTime bounds the delay of a nested --permits, which has to work during an outage.
-// It outlasts a failover.
+// poolLookupTime bounds how long a nested command with --permits waits to learn whether the lock is a
+// pool, because that command has to work during an outage. It is longer than a failover.
 const poolLookupTime = 3 * time.Second
 
 // findPool asks the server whether the lock is a pool, if the answer affects the entry. Once a job has

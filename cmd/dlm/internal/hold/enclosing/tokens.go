@@ -10,12 +10,16 @@ import (
 	"dlm/cmd/dlm/internal/cli/giveup"
 )
 
+// This file lets a nested command borrow the JWTs of the enclosing `dlm lock`. Here, "token" means a
+// JWT, not a fencing token.
+
 // tokensTimeout is short, because the enclosing dlm may be suspended, and its tokens are rarely needed.
 const tokensTimeout = 500 * time.Millisecond
 
-// AcceptedTokens returns the tokens with which the innermost enclosing `dlm lock` keeps its session,
-// provided that its token file holds current. With them, a nested command can read the lock and its
-// files while the cluster cannot verify current.
+// AcceptedTokens returns the JWTs with which the innermost enclosing `dlm lock` keeps its session.
+// current is the JWT in this process's token file, and the enclosing dlm answers only if its own token
+// file has the same one. With the result, a nested command can read the lock and its files while the
+// cluster cannot verify the current JWT.
 func AcceptedTokens(current string) []string {
 	holds := Holds()
 	if len(holds) == 0 {

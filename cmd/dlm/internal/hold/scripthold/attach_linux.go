@@ -14,9 +14,10 @@ import (
 	"dlm/cmd/dlm/internal/hold/enclosing"
 )
 
-// takeTurn waits until no other command on this machine is attached to the session, because they would
-// fence each other. The turn is a listening abstract socket, which the kernel frees however its
-// process ends. If the socket cannot be created or is another user's, takeTurn does not wait.
+// takeTurn waits until no other command on this machine is attached to the session, because each would
+// take the session over from the other. Later commands then wait until done is called. The mutex is a
+// listening abstract socket, which the kernel frees however its process ends. If the socket cannot be
+// created or is another user's, takeTurn does not wait.
 func takeTurn(ctx context.Context, server string, session uint64) (done func()) {
 	ctx, cancel := context.WithTimeout(ctx, maxTurnWait)
 	defer cancel()

@@ -50,7 +50,8 @@ func (f *Flags) Find(name string) (h Hold, err error) {
 		return h, exit.Usagef("missing lock name: pass it as an argument, or set DLM_LOCK with 'dlm acquire --export'")
 	}
 	if h.Session == 0 {
-		// Without these, a command would use a later hold of the lock, or acquire one.
+		// If an empty variable counted as unset, the command would use a later hold of the lock, or
+		// acquire one.
 		if h.Lock == ours && cmdline.EmptyVariable("DLM_SESSION") {
 			return h, exit.Usagef("DLM_SESSION is empty; set it with 'dlm acquire --export', or unset it")
 		}
@@ -84,7 +85,8 @@ func (f *Flags) FindAttachable(name string) (Hold, error) {
 type Attachment struct {
 	Client  *client.Client
 	Session *client.Session
-	// EndTurn lets the script's next command attach, which fences this one.
+	// EndTurn lets the script's next command on this machine attach, which takes the session over from
+	// this command. Until then, that command waits in takeTurn.
 	EndTurn func()
 
 	last lasttoken.Store
@@ -94,7 +96,7 @@ type Attachment struct {
 func (a *Attachment) Detach() {
 	switch why := context.Cause(a.Session.Context()); {
 	case why == nil:
-		a.last.Save(a.Client.AcceptedTokens(), a.Session.TTL()) // the token may have changed during a wait
+		a.last.Save(a.Client.AcceptedTokens(), a.Session.TTL()) // the JWT may have changed during a wait
 	case errors.Is(why, client.ErrSessionClosed):
 		a.last.Remove()
 	}
@@ -108,8 +110,9 @@ func Attach(ctx context.Context, g *cli.Globals, session uint64) (*Attachment, e
 	return attachWithin(ctx, g, &acquiring.Flags{}, session)
 }
 
-// AttachForWait attaches in a loop that waits for a lock. --wait bounds only the first attach: by a
-// later one the lock may have been granted, and the script must learn of that.
+// AttachForWait attaches for a caller that waits for a lock, and attaches again whenever another command
+// takes the session over. --wait bounds only the first attach: by the time of a later one the lock may
+// have been granted, and the script must learn of that.
 func AttachForWait(
 	ctx context.Context, g *cli.Globals, f *acquiring.Flags, first bool, session uint64,
 ) (*Attachment, error) {
@@ -119,12 +122,12 @@ func AttachForWait(
 	return attachWithin(ctx, g, f, session)
 }
 
-// maxTurnWait bounds the wait in takeTurn, because the command that has the turn may be suspended.
+// maxTurnWait bounds the wait for another command to detach, because that command may be suspended.
 const maxTurnWait = 10 * time.Second
 
 func attachWithin(ctx context.Context, g *cli.Globals, f *acquiring.Flags, session uint64) (*Attachment, error) {
 	done := takeTurn(ctx, g.Server, session)
-	c, err := g.DialFor(session) // only now has the previous command saved its token
+	c, err := g.DialFor(session) // only now has the previous command saved its JWT
 	if err != nil {
 		done()
 		return nil, err
@@ -137,7 +140,7 @@ func attachWithin(ctx context.Context, g *cli.Globals, f *acquiring.Flags, sessi
 	if err != nil {
 		c.Leave()
 		done()
-		if errors.Is(err, client.ErrInvalid) { // the session is pinned, and the server has said what to do
+		if errors.Is(err, client.ErrInvalid) { // the session forbids takeovers; the error has advice
 			return nil, exit.Usagef("%s", explain.Text(err))
 		}
 		return nil, g.AsSessionEnd(session, err)
@@ -191,7 +194,7 @@ func (h Hold) revokedToken(ctx context.Context, s *client.Session) uint64 {
 	return 0
 }
 
-// AdviseRelease tells the script how to acknowledge, if err says that the hold was revoked.
+// AdviseRelease adds advice on how to acknowledge the revocation, if err says that the hold was revoked.
 func (h Hold) AdviseRelease(err error) error {
 	refusal, ok := errors.AsType[*client.Error](err)
 	if !ok || refusal.Reason != dlmv1.Reason_REASON_LOCK_REVOKED {
@@ -263,7 +266,7 @@ func KeepAlive() *dlmv1.Request {
 	return &dlmv1.Request{Op: &dlmv1.Request_KeepAlive{KeepAlive: &dlmv1.KeepAlive{}}}
 }
 
-// LeavesEnvTokenStale reports whether a change has replaced a token that came from DLM_TOKEN.
+// LeavesEnvTokenStale reports whether `dlm change` has replaced a token that came from DLM_TOKEN.
 func (f *Flags) LeavesEnvTokenStale(before, after uint64) bool {
 	env, _ := cmdline.NumberFromEnv("DLM_TOKEN")
 	fromEnv := f.Token == 0 && env != 0 && env == before

@@ -31,7 +31,8 @@ type Statement struct {
 	Mark Mark
 	// Why is the reason for Disable, and may be empty.
 	Why string
-	// Nested: it comes from a nested command that shares the hold, and so sees only a part of it.
+	// Nested is set if the mark comes from a nested `dlm lock` that shares the hold. Such a command does
+	// not know what the rest of the job does with the slots.
 	Nested bool
 }
 
@@ -58,7 +59,7 @@ const (
 // Machine follows one hold. The zero value is ready for use. It is not safe for concurrent use.
 type Machine struct {
 	said   Mark  // the last of Clean and Dirty, or ""
-	voided Cause // the first Cause since that mark; it matters only for Clean
+	voided Cause // the first Cause since said was set; it matters only for Clean
 
 	disable bool
 	why     string
@@ -76,7 +77,7 @@ func (m *Machine) Say(s Statement) error {
 		return ErrEnded
 	case s.Nested && s.Mark != Dirty:
 		return ErrNested
-	case s.Mark == Clean && len(m.nested) > 0: // its end would void the mark
+	case s.Mark == Clean && len(m.nested) > 0: // a nested command may still dirty the slots
 		return ErrInUse
 	case s.Mark == Disable:
 		m.disable, m.why = true, cmp.Or(s.Why, m.why)
@@ -97,8 +98,8 @@ func (m *Machine) NestedEnded(id uint64) {
 	m.nested = slices.DeleteFunc(m.nested, func(other uint64) bool { return other == id })
 }
 
-// Signaled reports a signal that asks the job to end, or that has ended its command. An earlier signal
-// does not count, so that a cancelled job can still reset its device.
+// Signaled reports a signal that asks the job to end, or that has ended its command. A signal before the
+// mark Clean does not void it, so that a cancelled job can still reset its device.
 func (m *Machine) Signaled() { m.void(Signal) }
 
 func (m *Machine) void(why Cause) { m.voided = cmp.Or(m.voided, why) }
@@ -121,14 +122,14 @@ type Verdict struct {
 	Clean   bool
 	Disable bool
 	Why     string // for Disable; empty if nobody has given a reason
-	// Voided is why the slots stay dirty although the job's last word was Clean.
+	// Voided is why the slots stay dirty although the job's last mark was Clean.
 	Voided Cause
 }
 
 // End returns the verdict. Say refuses all statements from then on.
 func (m *Machine) End(e Ending) Verdict {
 	m.ended = true
-	if e.Outlived { // these two replace an earlier cause, because they make dlm send signals itself
+	if e.Outlived { // Outlived and Loss replace Signal, because they make dlm itself send signals
 		m.voided = Outlived
 	}
 	if e.Lost {

@@ -5,7 +5,8 @@ import "time"
 // DefaultKillAfter is the usual Config.KillAfter.
 const DefaultKillAfter = time.Minute
 
-// takeoverGrace is short, because the process that has taken the session over can release the lock.
+// takeoverGrace is the time until SIGKILL after another process has taken over the lock's session. It is
+// short, because that process can release the lock.
 const takeoverGrace = 2 * time.Second
 
 // Cause is why a job has lost its lock. It decides how much time the job has left.
@@ -20,7 +21,7 @@ const (
 	// Expired: the lease ended unnoticed, as when the machine was suspended. Another client may
 	// already hold the lock.
 	Expired
-	// TakenOver: another process has attached to the session.
+	// TakenOver: another process has attached to the lock's session.
 	TakenOver
 )
 
@@ -31,7 +32,8 @@ type Deadlines struct{ Term, Kill time.Duration }
 type lease struct {
 	span time.Duration // a full lease: TTL or hold limit
 	// end is the last known end of the lease. It stops moving at a loss. The client learns of a
-	// revocation before it learns of any later renewal, so the server blocks the lock until then.
+	// revocation before it learns of any later renewal, so the server blocks a revoked lock at least
+	// until this time.
 	end time.Duration
 }
 
@@ -56,8 +58,9 @@ func (l lease) killAfterLoss(now time.Duration, why Cause, killAfter time.Durati
 	return latest
 }
 
-// WatchdogDeadlines are slightly later than the lease's, so that the watchdog acts only if dlm does
-// not. After a loss it has nothing to do before SIGKILL is overdue.
+// WatchdogDeadlines returns when the watchdog process sends SIGTERM and SIGKILL. These times are
+// slightly later than dlm's own, so that the watchdog acts only if dlm does not. After a loss, dlm has
+// already sent SIGTERM, so the watchdog waits until SIGKILL is overdue.
 func (m *Machine) WatchdogDeadlines() Deadlines {
 	due, slack := m.lease.deadlines(), min(m.lease.span/50, 200*time.Millisecond)
 	if m.phase == lost {

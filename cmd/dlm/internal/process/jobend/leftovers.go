@@ -2,6 +2,9 @@ package jobend
 
 import "time"
 
+// Leftovers are the processes of a job that outlive its command. This file decides how long dlm keeps
+// the lock for them.
+
 // DefaultLinger is the usual Config.Linger.
 const DefaultLinger = 10 * time.Minute
 
@@ -9,23 +12,23 @@ const DefaultLinger = 10 * time.Minute
 // the leftovers of a failure are cancelled, and those of a success are named to the user.
 const settleTime = 2 * time.Second
 
-// leastLinger is longer than noticeTime. For that long, a service that a finished su has started still
-// counts as part of the job.
+// leastLinger is the minimum of Config.Linger. It is longer than noticeTime, because a service that was
+// started with `su -c` still counts as part of the job for that long after su has exited (see su.go).
 const leastLinger = 2 * noticeTime
 
-// Cut says why the work of a command that has succeeded was not completed.
+// Cut says why dlm has stopped the leftovers of a command that succeeded. The job then counts as failed.
 type Cut int
 
 // The kinds of Cut.
 const (
 	Uncut       Cut = iota
-	OutOfTime       // leftovers that are not known to be helpers have outlasted Config.Linger
+	OutOfTime       // the leftovers have outlasted Config.Linger, and LeavesHelpers is not set
 	Interrupted     // a signal has ended the wait for them
 )
 
-// leftovers is the wait for the processes that outlive a command which nobody has cancelled.
+// leftovers is the state of the wait for the leftovers. There is no such wait if the job was cancelled.
 type leftovers struct {
-	allowed   time.Duration // since the command's exit
+	allowed   time.Duration // how long they may run after the command's exit
 	succeeded bool          // the command has exited with 0
 	named     bool          // Decision.Awaited has listed them
 	cut       Cut

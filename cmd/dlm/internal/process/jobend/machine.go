@@ -5,7 +5,10 @@ import (
 	"time"
 )
 
-// ID identifies a process, even if the kernel reuses its number.
+// This file has the state machine's inputs, phases and main step. doc.go explains the phases, and
+// defines job, leftovers, daemon and watchdog. A table is one listing of the job's processes.
+
+// ID identifies a process, even if the kernel reuses its PID.
 type ID struct {
 	PID     int
 	Started uint64
@@ -26,7 +29,8 @@ type Process struct {
 	Stopped bool
 	// ChildOfSu: its parent is su or runuser.
 	ChildOfSu bool
-	// SuSession is the session that its child leads, if it is su or runuser. That child may have exited.
+	// SuSession is the Unix session that its child leads, if it is su or runuser. That child may have
+	// exited.
 	SuSession int
 }
 
@@ -43,7 +47,8 @@ type Config struct {
 	KillAfter time.Duration
 	// Linger is the time for leftovers after a success.
 	Linger time.Duration
-	// LeavesHelpers: the user has said that the leftovers are no work, so to stop them is no failure.
+	// LeavesHelpers: the user has said that the leftovers are only helpers, so stopping them does not
+	// make the job fail.
 	LeavesHelpers bool
 	// LeaveRunning spares all but nested commands, unless the lock is lost.
 	LeaveRunning bool
@@ -76,8 +81,8 @@ type Machine struct {
 
 	// The termination signals that dlm or the command's group has received:
 	gotTerm, gotOther bool
-	others            SignalSet // those of gotOther
-	groupGotTerm      bool      // from somebody else
+	others            SignalSet // the signals other than SIGTERM that have set gotOther
+	groupGotTerm      bool      // the group has got SIGTERM from a sender other than dlm
 	dlmGotTerm        bool
 	forwards          int // SIGTERMs that the next Step has to pass on
 
@@ -110,7 +115,7 @@ func (m *Machine) Renewed(end time.Duration) {
 	}
 }
 
-// LeaseEnd returns the last end of the lease that counts.
+// LeaseEnd returns the end of the lease as last reported before any loss.
 func (m *Machine) LeaseEnd() time.Duration { return m.lease.end }
 
 // Expiring reports whether the lease is so near its end that the caller must call Lose.
@@ -125,7 +130,8 @@ func (m *Machine) Lose(now time.Duration, why Cause) (killAt time.Duration) {
 	return m.killAt
 }
 
-// TakeOver is Lose for the watchdog, which is told the deadline.
+// TakeOver begins to stop the job as after a loss, with SIGKILL at killAt. The watchdog calls it instead
+// of Lose, because dlm has already computed that deadline.
 func (m *Machine) TakeOver(now, killAt time.Duration) {
 	if m.phase == lost {
 		m.killAt = min(m.killAt, killAt)
@@ -150,8 +156,8 @@ type Request struct {
 	Signal SignalSet
 }
 
-// Signaled reports a Request. While the command runs, that only decides whether its exit counts as a
-// cancellation.
+// Signaled reports a Request. While the command runs, the signal only decides whether the command's exit
+// will count as a cancellation.
 func (m *Machine) Signaled(now time.Duration, r Request) {
 	m.su.signaled(now)
 	m.gotTerm = m.gotTerm || r.Term
@@ -224,8 +230,9 @@ type Decision struct {
 	Cancelled []Process
 	// Overdue are the processes that now get SIGKILL.
 	Overdue []Process
-	// UnderSu are the processes that are new in su's sessions. The caller passes them to the other
-	// Machine, which could not recognize them once su has exited.
+	// UnderSu are the processes newly found in Unix sessions that su has made (see su.go). The caller
+	// passes them from dlm's Machine to the watchdog's, or vice versa, which could not recognize them
+	// once su has exited.
 	UnderSu []Process
 }
 
@@ -275,8 +282,9 @@ func (m *Machine) Step(now time.Duration, processes []Process) Decision {
 	return d
 }
 
-// Stalled stands in for Step while the caller waits for a table. known are the processes that it is
-// still sure of. Only a loss is urgent: in the other phases the job keeps its lock.
+// Stalled replaces Step while the caller is blocked reading the processes. known are the processes that
+// the caller is sure still exist. Stalled sends signals only after a loss: in the other phases the job
+// keeps its lock, so nothing is urgent.
 func (m *Machine) Stalled(now time.Duration, known []Process) Decision {
 	d := Decision{Wake: m.wake(now)}
 	switch {
@@ -323,7 +331,8 @@ const noticeTime = 250 * time.Millisecond
 
 func (m *Machine) hasEnded(now time.Duration, t table, job []Process) bool {
 	if m.phase == lost && now >= max(m.lease.end, m.killAt) {
-		// Another user's daemons may never exit, and to wait no longer keeps the next holder out.
+		// Another user's daemons may never exit, and the lease has ended, so waiting for them would not
+		// keep the next holder out.
 		return all(job, func(p Process) bool { return p.Foreign && p.Group != m.cfg.Group })
 	}
 	return len(job) == 0 && !some(t.processes, m.members.isNested)

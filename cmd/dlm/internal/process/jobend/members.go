@@ -2,6 +2,9 @@ package jobend
 
 import "slices"
 
+// This file decides which processes belong to the job. A session is a Unix session here, and doc.go
+// defines the phases and what a daemon is.
+
 // table is a list of processes with an index.
 type table struct {
 	processes []Process
@@ -42,11 +45,12 @@ func all(processes []Process, is func(Process) bool) bool {
 	return !some(processes, func(p Process) bool { return !is(p) })
 }
 
-// members remembers what later tables may no longer show, because parents exit.
+// members remembers which processes and groups belong to the job. Later process tables may no longer
+// show that, because parents exit.
 type members struct {
 	nested   map[ID]bool  // the commands of nested `dlm lock`s of the same lock
-	attached map[ID]int   // their descendants, while these stay in the session that they share
-	groups   map[int]bool // led by a member of the job, now or earlier
+	attached map[ID]int   // their descendants, each with the session that it must stay in to count
+	groups   map[int]bool // the process groups that a member of the job leads or has led
 }
 
 func (s *members) isNested(p Process) bool { return s.nested[p.ID] }
@@ -73,7 +77,8 @@ func (s *members) update(t table, inScope func(Process) bool) {
 	}
 }
 
-// inSession reports whether p is no daemon. The command may have made a session of its own.
+// inSession reports whether p is in one of the job's sessions, and so is not a daemon. The command may
+// have made a session of its own.
 func (m *Machine) inSession(p Process) bool {
 	return p.Session == m.cfg.Session || m.command != 0 && p.Session == m.command || m.su.has(p)
 }
@@ -89,8 +94,8 @@ func (m *Machine) inScope(p Process) bool {
 	return m.inSession(p) && !m.cfg.LeaveRunning
 }
 
-// ownsGroup reports whether all processes of p's group are descendants of the command, listed or
-// not. A process can also join a group, such as that of dlm's caller.
+// ownsGroup reports whether all processes of p's group are descendants of the command, even those that
+// the table misses. That is false if p has joined an outside group, such as that of dlm's caller.
 func (m *Machine) ownsGroup(p Process) bool {
 	createdByDaemon := p.Session != m.cfg.Session && !m.members.belongsToNested(p)
 	return p.Group == m.cfg.Group || p.Group == p.PID || m.members.groups[p.Group] || createdByDaemon

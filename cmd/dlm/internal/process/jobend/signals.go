@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// This file decides which processes get SIGTERM and SIGKILL, and when; doc.go states the rules. dlm and
+// its watchdog process each run a Machine, and "the other Machine" is the one in the other process.
+
 // Signal is SIGTERM or SIGKILL for a process group or for one process.
 type Signal struct {
 	Kill bool
@@ -12,7 +15,8 @@ type Signal struct {
 	Group, PID int
 	// Termed are the known recipients of a SIGTERM. The caller passes them to the other Machine.
 	Termed []ID
-	// Forwarded: this SIGTERM is one that dlm has received. It may be repeated, if the sender does so.
+	// Forwarded: this SIGTERM is one that dlm has received. Unlike other SIGTERMs, it is sent again each
+	// time that dlm receives one.
 	Forwarded bool
 }
 
@@ -24,7 +28,8 @@ type terms struct {
 	forwarded map[int]bool
 	// own: this machine has terminated the command's group, and not merely forwarded a signal.
 	own bool
-	// earlier are the processes of the phase's first table. Later ones are taken for cleanup.
+	// earlier are the processes that existed when the phase began. Later ones are assumed to be cleaning
+	// up, and get no SIGTERM while their parent runs.
 	earlier map[ID]bool
 }
 
@@ -35,7 +40,7 @@ func (m *Machine) Termed(group int, id ID) { m.terms.groups[group], m.terms.proc
 // received one.
 func (m *Machine) term(t table, group int) []Signal {
 	members := t.group(group)
-	if m.phase == lost && m.terms.forwarded[group] { // it may have lived on for long, and started others
+	if m.phase == lost && m.terms.forwarded[group] { // the group may have started more processes since then
 		delete(m.terms.forwarded, group)
 		return m.termEach(group, members)
 	}
@@ -70,8 +75,9 @@ func (m *Machine) recordTerm(group int, members []Process) (ids []ID) {
 	return ids
 }
 
-// forwardTerms passes dlm's SIGTERMs on to the command's group, and to the one that the command has
-// made for itself, as timeout(1) does. A job that is being terminated has had its signal.
+// forwardTerms passes dlm's SIGTERMs on to the command's group, and to any group that the command has
+// made for itself, as timeout(1) does. It forwards nothing once the machine is itself terminating the
+// job.
 func (m *Machine) forwardTerms(t table) (signals []Signal) {
 	groups := []int{m.cfg.Group}
 	if command, ok := t.byPID[m.command]; ok && command.Group == command.PID {
@@ -111,8 +117,8 @@ func (m *Machine) dueTerms(now time.Duration, t table, job []Process) (signals [
 }
 
 // leaveToNestedDLMs sends no SIGTERM to the jobs of nested `dlm lock`s of other locks, by recording that
-// they have had one. Each such dlm gets SIGTERM, and then cancels its own job. A cancellation spares
-// daemons, so this machine still terminates those.
+// they have had one. Each such dlm gets SIGTERM, and then cancels its own job. That cancellation spares
+// the nested job's daemons, so this machine still terminates those.
 func (m *Machine) leaveToNestedDLMs(t table) {
 	for _, watchdog := range t.filter(func(p Process) bool { return p.Watchdog }) {
 		isItsDLM := func(p Process) bool { return p.PID == watchdog.Parent }
@@ -145,6 +151,8 @@ func (m *Machine) termDue(t table, group int) time.Duration {
 	return never
 }
 
+// orphanTermDue returns when a group gets SIGTERM if none of its members has a parent in the rest of the
+// job.
 func (m *Machine) orphanTermDue() time.Duration {
 	switch {
 	case m.phase == lost:
@@ -155,6 +163,7 @@ func (m *Machine) orphanTermDue() time.Duration {
 	return min(m.began+noticeTime, m.halfway())
 }
 
+// ownTermDue returns when the command's own group gets SIGTERM.
 func (m *Machine) ownTermDue(members []Process) time.Duration {
 	ignoresSignals := func(p Process) bool { return m.others&^p.Ignored == 0 }
 	switch {
@@ -162,7 +171,7 @@ func (m *Machine) ownTermDue(members []Process) time.Duration {
 		return m.began
 	case m.groupGotTerm:
 		return never
-	case !all(members, ignoresSignals): // they may be handling one; a background process ignores Ctrl-C
+	case !all(members, ignoresSignals): // some may still be handling the signal, such as a Ctrl-C
 		return m.halfway()
 	}
 	return min(m.began+noticeTime, m.halfway())
@@ -181,8 +190,9 @@ func (m *Machine) Killing(now time.Duration) bool { return now >= m.killAt }
 // Kill returns the signals for a process while Killing. The caller may use it as soon as it finds a
 // process, because one that forks and exits can be faster than a whole table is read.
 //
-// Kill also signals the process's whole group, which no process can escape by forking. It cannot do so for
-// the command's group, because the watchdog is in it.
+// Kill returns the SIGKILLs for a process. It is valid only once Killing reports true. The caller may
+// use it as soon as it finds a process, because one that keeps forking and exiting can outrun a read of
+// all processes.
 func (m *Machine) Kill(p Process) []Signal {
 	if !m.inScope(p) {
 		return nil

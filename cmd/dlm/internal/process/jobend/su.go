@@ -6,16 +6,22 @@ import (
 	"time"
 )
 
+// `su -c` and `runuser -c` run their child in a new Unix session, which would normally make it a daemon
+// and no part of the job. This file tracks those sessions. Here, "su" means either program, a session is
+// a Unix session, a step is a command that the job runs, and a table is one listing of the job's
+// processes. dlm and its watchdog process each run a Machine.
+
 // suSessions are the sessions that `su -c` and `runuser -c` have made for steps of the job. Such a
 // session looks like a daemon's once its su has exited, and the signal that cancels the job also ends
 // that su. So the machine looks for these sessions while the command runs, and remembers them.
 type suSessions struct {
 	byID map[int]*suSession
-	// wrapper is the session of the su on the command line. It is the command's own, however that su ends.
+	// wrapper is the session of the su on the command line. It always belongs to the job, however that
+	// su ends.
 	wrapper int
 
 	signalAt    time.Duration // of the last signal
-	afterSignal bool          // the next table is the first since then
+	afterSignal bool          // no table has been observed since that signal
 
 	reported map[ID]bool // the processes that Decision.UnderSu has listed
 	missed   missedSu
@@ -42,7 +48,7 @@ type suSession struct {
 	daemonAt time.Duration // while detaching: when it is forgotten
 
 	firstSeen     time.Duration // when a table first showed it with its su, or never
-	unreapedSince time.Duration // when a table first showed its su without its leader, or never
+	unreapedSince time.Duration // when a table first showed its su alive but its leader gone, or never
 
 	// The remaining fields are evidence that its su has not finished by itself.
 
@@ -51,7 +57,8 @@ type suSession struct {
 	// cutOff: its su had no live child when the running job was last observed. A su that gets SIGTERM, as
 	// from timeout(1), stops only its child, and waits 2 s before it reaps that child.
 	cutOff bool
-	// terminated: its su has certainly been terminated. Nested steps wait for such a session while it has processes.
+	// terminated: its su has certainly been terminated. A nested `dlm lock` counts as running while such
+	// a session has processes.
 	terminated bool
 }
 
@@ -60,7 +67,7 @@ func (s *suSession) isInJobAt(at time.Duration) bool { return s.state == inJob |
 
 // missedSu is the state of guessMissedSu.
 type missedSu struct {
-	settled bool         // there is nothing to guess
+	settled bool         // a table has shown su, or the guess has been made
 	older   map[int]bool // the sessions of the running job's last table
 	adopted map[int]bool // the sessions whose leader dlm has adopted
 }
@@ -80,7 +87,7 @@ func (s *suSessions) keep(id int) *suSession {
 
 func (s *suSessions) signaled(now time.Duration) { s.signalAt, s.afterSignal = now, true }
 
-// succeeded withdraws cutOff after the command's success: su may have been just about to reap its child.
+// succeeded clears cutOff after the command's success: su may have been just about to reap its child.
 func (s *suSessions) succeeded() {
 	for _, id := range sortedKeys(s.byID) {
 		s.byID[id].cutOff = false
@@ -99,7 +106,8 @@ func (s *suSessions) has(p Process) bool {
 	return known && !p.Foreign
 }
 
-// FoundSuSession reports the session of a process in the other Machine's Decision.UnderSu.
+// FoundSuSession adds a session to the job. The caller uses it for the sessions that the Machine in the
+// other process has reported in Decision.UnderSu.
 func (m *Machine) FoundSuSession(session int) { m.su.keep(session).interrupted = true }
 
 // Adopted reports that dlm has become the parent of a session's leader, which may have exited. A su
@@ -151,7 +159,7 @@ func (m *Machine) observe(now time.Duration, t table) {
 			m.observeLiveSu(now, session, hasLeader)
 			session.terminated = session.terminated && inUse[id]
 		case !inUse[id]:
-			delete(m.su.byID, id) // its number may be reused
+			delete(m.su.byID, id) // its ID may be reused
 		case id == m.su.wrapper, m.outlastsItsSu(now, session, hasLeader):
 			session.state = inJob
 		case session.state == inJob:
@@ -184,8 +192,9 @@ func (m *Machine) observeLiveSu(now time.Duration, session *suSession, hasLeader
 	}
 }
 
-// hasMissedSignal reports whether a su that is still at work has probably begun after the signal. A trap
-// can start su before dlm learns of a signal to the group. If su did get the signal, Adopted reports that.
+// hasMissedSignal reports whether a running su has probably started after the last signal, and so has
+// not received it. A shell's trap can start su before dlm learns of a signal to the group. If su did get
+// the signal, Adopted reports that.
 func (m *Machine) hasMissedSignal(now time.Duration, session *suSession) bool {
 	if m.phase != running || m.forwards > 0 || m.terms.forwarded[m.cfg.Group] {
 		return false // dlm reads the table before it sends a signal itself
@@ -213,8 +222,8 @@ func (m *Machine) outlastsItsSu(now time.Duration, session *suSession, hasLeader
 // happens because su exits at once if it gets two signals, as under timeout(1).
 //
 // A daemon that starts at the same moment looks like su's session. Stopping that daemon is better than
-// running two jobs at once. After a success the two differ: su has reaped its child, but dlm has adopted
-// the leader of most daemons.
+// running two jobs at once. After a success they can be told apart: su has reaped the leader of its
+// session, whereas dlm has adopted the leader of most daemons' sessions.
 func (m *Machine) guessMissedSu(t table, sessions map[int]bool) {
 	_, commandRuns := t.byPID[m.command]
 	showsSu := some(t.processes, func(p Process) bool { return p.ChildOfSu || p.SuSession != 0 })

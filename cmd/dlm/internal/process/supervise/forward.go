@@ -28,12 +28,13 @@ var broadcast = []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM
 // broadcastTime is the longest expected delay between two processes receiving one broadcast.
 const broadcastTime = 250 * time.Millisecond
 
-// duplicates tracks the broadcast signals. See onSignal.
+// duplicates tracks the broadcast signals, so that dlm does not forward one that the command's group has
+// already received. See onSignal.
 type duplicates struct {
 	waiting  map[syscall.Signal]int       // received by dlm, not yet seen in the group
 	sent     map[syscall.Signal]time.Time // when dlm last sent each to the group
 	external map[syscall.Signal]time.Time // when the group last received each from another sender
-	overdue  chan syscall.Signal
+	overdue  chan syscall.Signal          // delivers a waiting signal after broadcastTime
 }
 
 func newDuplicates() duplicates {
@@ -73,7 +74,7 @@ func (j *job) onSignal(sig syscall.Signal) {
 	time.AfterFunc(broadcastTime, func() { j.overdue <- sig })
 }
 
-// reportLateSignals reports the signals that dlm has received since the job has ended.
+// reportLateSignals calls OnSignal for each broadcast signal that dlm has received since the job ended.
 func (j *job) reportLateSignals() {
 	for range len(j.Signals) {
 		if slices.Contains(broadcast, <-j.Signals) {
@@ -88,7 +89,7 @@ func (j *job) onGroupSignal(sig syscall.Signal) {
 		j.onStopReport(sig)
 		return
 	}
-	j.OnSignal() // also for one that dlm has forwarded: the job gets that later than dlm did
+	j.OnSignal() // again for a forwarded signal, which reaches the job only now
 	switch {
 	case time.Since(j.sent[sig]) < broadcastTime:
 		return
@@ -103,12 +104,12 @@ func (j *job) onGroupSignal(sig syscall.Signal) {
 	if sig == unix.SIGINT && j.tty.given != 0 && j.interrupt == NoInterrupt {
 		j.interrupt = InterruptGroup
 	}
-	if sig != unix.SIGTERM || j.sent[sig].IsZero() { // else it may be a late report of dlm's own
+	if sig != unix.SIGTERM || j.sent[sig].IsZero() { // else it may be dlm's own SIGTERM, reported late
 		j.request(sig, true)
 	}
 }
 
-// request tells the machine of a signal that asks the job to end.
+// request tells the jobend.Machine of a signal that asks the job to end.
 func (j *job) request(sig syscall.Signal, inGroup bool) {
 	wasCut := j.machine.Cut() != jobend.Uncut
 	j.machine.Signaled(steady.Now(), jobend.Request{Term: sig == unix.SIGTERM, InGroup: inGroup, Signal: 1 << (sig - 1)})
@@ -132,7 +133,7 @@ func (j *job) forward(sig syscall.Signal) {
 	case unix.SIGTERM:
 		j.machine.ForwardTerm()
 		return
-	case unix.SIGTSTP: // the job may stop before the watchdog reports why
+	case unix.SIGTSTP: // treat the coming stop as Ctrl-Z, even before the watchdog reports it
 		j.keyUntil = steady.Now() + stopTime
 	case unix.SIGCONT: // the shell's fg or bg resumes the job
 		j.tty.giveIfInteractive()

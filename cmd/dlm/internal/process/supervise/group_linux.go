@@ -8,7 +8,7 @@ import (
 )
 
 // killGroup sends SIGKILL to the command's group, and may be called during a scan. The watchdog leaves
-// the group first, because it has yet to stop the other descendants. If it cannot, it dies too.
+// the group first, because it has yet to stop the other descendants. If it cannot leave, it dies too.
 func (t *tree) killGroup() {
 	if unix.Getpgrp() == t.watchdog.pid {
 		leaveGroup(t.dlm)
@@ -17,7 +17,7 @@ func (t *tree) killGroup() {
 }
 
 // leaveGroup moves this process out of the group that it leads. A leader can only join an existing
-// group, and dlm's may be gone, so a child provides one.
+// group, and dlm's may be gone, so leaveGroup forks a child and joins a new group that the child leads.
 func leaveGroup(dlm int) {
 	child, errno := forkAndExit()
 	if errno != 0 { // the job may have used up a limit on processes

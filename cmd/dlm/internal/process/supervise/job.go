@@ -21,7 +21,9 @@ import (
 	"dlm/internal/steady"
 )
 
-// job is a command that runs under a lock. It turns what happens into events for its machine.
+// job is a command that runs under a lock. It reports exits, signals and lease changes to its
+// jobend.Machine, which decides when the job has ended and which signals to send. watchdog.go describes
+// the watchdog process.
 type job struct {
 	Command
 	*stopper
@@ -31,11 +33,11 @@ type job struct {
 	span     time.Duration // a full lease
 	l        *client.Lock  // the lost lock, or the last one while all are held
 	watchdog *watchdog
-	losses   <-chan *client.Lock // nil after the first
+	losses   <-chan *client.Lock // nil after the first loss
 	tty      *terminal
-	child    int // 0 once it has exited
+	child    int // the command's PID; 0 once it has exited
 	changes  chan syscall.WaitStatus
-	nextLook time.Duration // see look
+	nextLook time.Duration // when to read the job's processes next
 
 	code      int
 	interrupt Interrupt
@@ -44,7 +46,7 @@ type job struct {
 	lost       error
 	toldOfKill bool
 	unkillable bool // some process belongs to another user
-	warned     bool
+	warned     bool // the user has been told that the watchdog has exited
 }
 
 // Run runs the command, and returns when the job has ended.
@@ -179,7 +181,7 @@ func (j *job) wait() {
 	}
 }
 
-// The pauses between two looks at the processes of a running job.
+// The pauses between two reads ("looks") of the processes of a running job.
 const (
 	quickLook = 200 * time.Millisecond // at a terminal, where a prompt may be waiting
 	slowLook  = time.Second
@@ -224,7 +226,7 @@ func cpuTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// stopSignals end a command because somebody wants it to end, unlike those of a crash.
+// stopSignals are the signals that mean that somebody wants the command to end, as opposed to a crash.
 var stopSignals = []syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGKILL}
 
 func (j *job) onChange(ws syscall.WaitStatus) {
@@ -301,7 +303,8 @@ func (j *job) checkLocks() {
 	j.checkLease()
 }
 
-// checkLease passes on the latest end of the lease, and gives up if that is near.
+// checkLease passes the latest end of the lease on to the state machine and the watchdog. If that end is
+// near, it begins to terminate the job.
 func (j *job) checkLease() {
 	if end, held := leaseEnd(j.Locks); held && j.lost == nil {
 		j.machine.Renewed(end)

@@ -24,8 +24,10 @@ import (
 //	timeout               does not either, and also leaves the watchdog's group
 //	dlm lock              has a group of its own for its command
 //
-// So the watchdog reports the stop signals that reach its group, and a nested dlm sends it those of its
-// own job. dlm acts on a report once it finds a stopped process.
+// So the watchdog reports the stop signals that reach its group, which is the command's. A nested dlm
+// sends that group the stop signals of its own job. "Key" in this file's names means Ctrl-Z, and
+// "access" means a use of the terminal from the background. dlm acts on a report once it finds a stopped
+// process.
 
 // terminalStops are the signals by which a terminal stops a process group.
 var terminalStops = []os.Signal{unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU}
@@ -39,11 +41,12 @@ type stops struct {
 	keyUntil, accessUntil time.Duration
 	// Until staleUntil, a report of Ctrl-Z refers to the suspension that has just ended.
 	staleUntil time.Duration
-	// keyDue is when dlm would know if Ctrl-Z had caused the stop that it has found, or 0.
+	// keyDue is the time by which the watchdog would have reported Ctrl-Z, if that had caused the stop
+	// that dlm has found. It is 0 if dlm is not waiting for such a report.
 	keyDue time.Duration
 	// suspended: this nested dlm has passed Ctrl-Z on, and its job stays stopped until SIGCONT.
 	suspended bool
-	// paused are the groups under su that dlm has stopped.
+	// paused are the process groups in sessions of `su -c` that dlm has stopped with SIGSTOP.
 	paused []int
 }
 
@@ -85,7 +88,7 @@ func (j *job) onStop(sig syscall.Signal) {
 	case j.lost != nil:
 		j.signalCommand(unix.SIGCONT) // so that it can handle its SIGTERM
 	case !j.tty.exists(): // there is no shell to notify: keep renewing the lock
-	case awaitValue(j.stopper, hasResumed, j.child): // the watchdog's report came first
+	case awaitValue(j.stopper, hasResumed, j.child): // dlm has already handled this stop
 	case sig == unix.SIGSTOP && !j.tty.isWith(j.child):
 		j.nextLook = steady.Now() // without a report the stop is deliberate, and dlm keeps renewing
 	case sig == unix.SIGSTOP, sig == unix.SIGTSTP:
@@ -211,7 +214,8 @@ func awaitResumption(stop func(), limit time.Duration) {
 	}
 }
 
-// pauseUnderSu uses SIGSTOP, because the kernel discards SIGTSTP in a session without job control.
+// pauseUnderSu stops the process groups that run in sessions of `su -c`. It uses SIGSTOP, because the
+// kernel discards SIGTSTP in a session without job control.
 func (j *job) pauseUnderSu() {
 	for _, p := range j.observe() {
 		if j.machine.UnderSu(p) && p.Group == p.Session && !slices.Contains(j.paused, p.Group) {
@@ -221,7 +225,7 @@ func (j *job) pauseUnderSu() {
 	}
 }
 
-// resume continues the job. su comes after its child, or it would stop again.
+// resume continues the job. su is resumed after its child, or su would stop itself again.
 func (j *job) resume() {
 	for _, group := range slices.Backward(j.paused) {
 		_ = unix.Kill(-group, unix.SIGCONT)

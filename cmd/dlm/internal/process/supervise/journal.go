@@ -13,17 +13,17 @@ import (
 	"dlm/cmd/dlm/internal/process/jobend"
 )
 
-// journal is a nameless file that dlm and the watchdog both append to and read. It tells each of them
-// which processes the other has sent SIGTERM. They cannot ask each other, because either may be suspended
-// or killed at any moment.
+// journal is a nameless file that dlm and its watchdog process both append to and read. It tells each of
+// them which processes the other has sent SIGTERM. They cannot ask each other, because either may be
+// suspended or killed at any moment.
 //
 // If the file cannot be written, a process may get a SIGTERM from each.
 type journal struct {
 	f      *os.File
 	self   int32
 	offset int64
-	unread []record        // the other process's
-	owners map[int32]int32 // the first to claim each process group
+	unread []record        // the other process's records that news has not returned yet
+	owners map[int32]int32 // for each process group, the PID of the first writer to claim it
 }
 
 // record says something about a process.
@@ -43,7 +43,7 @@ const (
 	commandReaped                   // the command has exited
 )
 
-// newJournalFile falls back to a file that keeps nothing.
+// newJournalFile creates the journal's file. If that fails, it returns /dev/null.
 func newJournalFile() (*os.File, error) {
 	f, err := namelessFile()
 	if err != nil {

@@ -22,8 +22,8 @@ func NewNested() *Nested {
 
 func (n *Nested) close() { close(n.ended) }
 
-// terminatedSuSessions makes the job look at its processes, and returns the sessions whose su has not
-// finished by itself.
+// terminatedSuSessions makes the job read its processes, and returns the Unix sessions that `su -c` has
+// made and whose su was terminated. See jobend/su.go.
 func (n *Nested) terminatedSuSessions() []int {
 	answer := make(chan []int, 1)
 	select {
@@ -34,10 +34,11 @@ func (n *Nested) terminatedSuSessions() []int {
 	}
 }
 
-// Step is the command of a nested `dlm lock`.
+// Step is the command of a nested `dlm lock`. It holds a connection to the enclosing dlm's control
+// socket, which its children inherit.
 type Step struct {
 	id           jobend.ID
-	visible      bool
+	visible      bool // dlm can see the process
 	hasLeftovers func() bool
 }
 

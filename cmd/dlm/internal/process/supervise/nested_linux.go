@@ -10,9 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watchLeftovers returns a function that reports whether a nested command, which is still running, may
-// have left processes other than daemons. Those have inherited its socket, and are in its session or
-// in that of a terminated su.
+// watchLeftovers must be called while the command of a nested `dlm lock` still runs. It returns a
+// function that reports whether that command may have left processes other than daemons. Such processes
+// have inherited its connection to the control socket, whose inode is socket. They are in the command's
+// Unix session, or in one that suSessions returns.
 func watchLeftovers(command int, socket uint64, suSessions func() []int) (remain func() bool) {
 	step, visible := stat(command)
 	if !visible || socket == 0 {
@@ -29,7 +30,7 @@ type leftovers struct {
 	suSessions func() []int
 	allPIDs    func() []int
 
-	// The last one found. While it lasts, there is no need to search the machine.
+	// The last leftover process that was found. While it runs, there is no need to search all processes.
 	pid, session int
 	descriptor   string
 }
@@ -38,7 +39,7 @@ func (l *leftovers) remain() bool {
 	if l.lastRemains() || l.search([]int{l.step.session}) {
 		return true
 	}
-	sessions := l.suSessions() // only now, when the step's su has exited
+	sessions := l.suSessions() // asked last, when any su of the nested command has exited
 	return len(sessions) > 0 && l.search(sessions)
 }
 
@@ -101,7 +102,8 @@ func findDescriptor(pid int, want string) (link string, err error) {
 	return "", err
 }
 
-// orphanedSince reports whether dlm has adopted the process, or an ancestor, that is newer than step.
+// orphanedSince reports whether dlm has adopted the process or one of its ancestors. It considers only
+// processes that started after step.
 func orphanedSince(step process, pid int) bool {
 	for p, ok := stat(pid); ok && p.newerThan(step); p, ok = stat(p.parent) {
 		if p.parent == os.Getpid() {

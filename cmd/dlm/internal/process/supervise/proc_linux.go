@@ -14,7 +14,7 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// ownExecutable works even if an upgrade has replaced the file.
+// ownExecutable returns a path of this program that works even if an upgrade has replaced the file.
 func ownExecutable() (string, error) { return "/proc/self/exe", nil }
 
 func namelessFile() (*os.File, error) {
@@ -31,11 +31,12 @@ func identify(pid int) (id jobend.ID, alive bool) {
 	return jobend.ID{PID: pid, Started: p.started}, ok && !p.dead
 }
 
-// isWatchdog checks the name first. The arguments are in the process's memory, which a page fault on a
-// stalled share can keep locked.
+// isWatchdog reports whether a process is the watchdog of a `dlm lock`. It checks the name before the
+// arguments, because reading those can block: they are in the process's memory, which a page fault on a
+// stalled network file system can keep locked.
 func isWatchdog(pid int) bool {
 	name := processName(pid)
-	if name != "exe" && !strings.HasPrefix(name, "dlm") { // an emulator may resolve ownExecutable
+	if name != "exe" && !strings.HasPrefix(name, "dlm") { // under an emulator, the name may be dlm's own
 		return false
 	}
 	args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
@@ -59,8 +60,8 @@ func allPIDs() (pids []int) {
 	return pids
 }
 
-// children returns nothing if the kernel lacks CONFIG_PROC_CHILDREN. It can miss a child while another
-// one is being reaped.
+// children returns the PIDs of a process's children, or nothing if the kernel lacks
+// CONFIG_PROC_CHILDREN. It can miss a child while another one is being reaped.
 func children(parent int) (pids []int) {
 	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", parent))
 	for _, thread := range threads {

@@ -14,8 +14,8 @@ import (
 )
 
 // A read of /proc can block for ever: it may need a kernel lock, which the process holds while it waits
-// for a stalled file system. So all code with a stopper must read /proc through await. Nothing in this
-// file reads /proc or waits for output.
+// for a stalled file system. So every read of /proc while a job runs must go through stopper.await,
+// which keeps enforcing the lease meanwhile. Nothing in this file reads /proc or waits for output.
 
 // The bounds of the pause between two checks of the lease during a read.
 const (
@@ -42,13 +42,14 @@ func (s *stopper) await(read func()) {
 	}
 }
 
-// awaitValue is await for a function that reads one thing about a process.
+// awaitValue returns read(pid), and enforces the lease while it waits.
 func awaitValue[T any](s *stopper, read func(pid int) T, pid int) (value T) {
 	s.await(func() { value = read(pid) })
 	return value
 }
 
-// enforceLease does what cannot wait for a read, and returns the pause until the next call.
+// enforceLease handles renewals and losses while a read of /proc is blocked, and sends the signals that
+// are due. It returns the pause until the next call.
 func (s *stopper) enforceLease() time.Duration {
 	s.duringRead.Lock()
 	defer s.duringRead.Unlock()
@@ -63,7 +64,7 @@ func (s *stopper) enforceLease() time.Duration {
 // Checks are further apart only if this process was suspended.
 const pidTrust = 2 * slowestLook
 
-// remember keeps a list for stillKnown.
+// remember saves the latest list of the job's processes for stillKnown.
 func (s *stopper) remember(processes []jobend.Process) {
 	s.lastSeen, s.seenAt = slices.Clone(processes), steady.Now()
 	if !slices.ContainsFunc(processes, func(p jobend.Process) bool { return p.PID == s.command }) {

@@ -16,19 +16,19 @@ import (
 	"dlm/internal/steady"
 )
 
-// stopper shows a machine the job's processes, and sends the signals that it asks for. dlm and the
-// watchdog have one each.
+// stopper passes the job's processes to a jobend.Machine, and sends the signals that the machine asks
+// for. dlm and its watchdog process have one each, and keep each other informed through the journal.
 type stopper struct {
 	machine *jobend.Machine
 	tree    *tree
 	journal *journal
-	group   int // the command's
+	group   int // the command's process group
 
 	// For enforceLease:
 	followLease func()           // tells the machine of renewals and losses
-	lastSeen    []jobend.Process // the last list
-	seenAt      time.Duration    // when it was last checked
-	command     int              // its PID, or 0 once it has exited
+	lastSeen    []jobend.Process // the last list of the job's processes
+	seenAt      time.Duration    // when that list was last checked
+	command     int              // the command's PID, or 0 once it has exited
 	duringRead  sync.Mutex       // guards the machine while a read runs
 }
 
@@ -48,7 +48,7 @@ type decision struct {
 	summary     string // of Awaited, Cancelled or Overdue, as they were before their signal
 }
 
-// step does what is due.
+// step reads the job's processes if the machine needs them, and sends the signals that are due.
 func (s *stopper) step() decision {
 	if !s.machine.NeedsTable() {
 		return decision{Decision: s.machine.Step(steady.Now(), nil)}
@@ -99,7 +99,8 @@ func (s *stopper) decide(processes []jobend.Process) decision {
 	return d
 }
 
-// sendAll skips the SIGTERMs that the other process has sent.
+// sendAll sends the signals, except for SIGTERMs that the other process (dlm or the watchdog) has
+// already sent. It reports whether it has sent SIGTERM to the command's group.
 func (s *stopper) sendAll(signals []jobend.Signal) (termedGroup bool) {
 	for _, sig := range signals {
 		if sig.Kill || s.journal.claim(sig) || sig.Forwarded {
@@ -162,7 +163,8 @@ func (s *stopper) readJournal() {
 	}
 }
 
-// send also resumes stopped processes that have to handle a SIGTERM.
+// send sends a signal. It follows a SIGTERM that is not merely forwarded with SIGCONT, so that a stopped
+// process can handle it.
 func send(sig jobend.Signal) {
 	target := sig.PID
 	if target == 0 {

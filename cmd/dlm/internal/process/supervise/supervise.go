@@ -30,13 +30,14 @@ type Command struct {
 	KillAfter time.Duration
 	// Linger is how long the rest of the job may outlive a command that has succeeded.
 	Linger time.Duration
-	// LeavesHelpers says that it is no failure if the rest has to be stopped, and needs no message.
+	// LeavesHelpers says that the processes which outlive the command are only helpers. Stopping them
+	// after Linger is then no failure, and prints no message.
 	LeavesHelpers bool
 	// LeaveRunning lets background processes outlive the command, unless a lock was lost.
 	LeaveRunning bool
-	// SpareDaemons lets processes in other sessions outlive a lost lock.
+	// SpareDaemons lets processes in other Unix sessions outlive a lost lock.
 	SpareDaemons bool
-	// Nested delivers the commands that use the locks too.
+	// Nested delivers the commands of nested `dlm lock`s that share these locks.
 	Nested *Nested
 	// Signals delivers the signals to forward. See [Notify].
 	Signals <-chan os.Signal
@@ -53,13 +54,14 @@ type Command struct {
 
 // Result says how a command has ended.
 type Result struct {
-	// Code is its exit code, or NotRun. If a signal ends the wait for its leftovers, it is that signal's.
+	// Code is its exit code, or NotRun. If a signal ends the wait for the processes that outlive the
+	// command (its leftovers), Code is 128 plus that signal.
 	Code int
 	// OutOfTime: it has succeeded, but its leftovers had to be stopped after Command.Linger.
 	OutOfTime bool
 	// Lost is why it had to be terminated, or was never started, or else nil.
 	Lost error
-	// Interrupt is to be repeated once the locks are released.
+	// Interrupt is a Ctrl-C that the caller must pass on with Repeat once the locks are released.
 	Interrupt Interrupt
 	// Outlived names the processes that have outlived the command, including daemons, or is "".
 	Outlived string

@@ -47,7 +47,8 @@ func (t *terminal) foreground() int {
 	return pgrp
 }
 
-// giveIfInteractive calls give unless dlm's input or output is redirected.
+// giveIfInteractive puts the command's group in the foreground, if dlm's group is there now and neither
+// standard input nor output is redirected.
 func (t *terminal) giveIfInteractive() {
 	if t.f != nil && t.interactive && t.foreground() == t.own {
 		t.give(t.group)
@@ -59,7 +60,8 @@ func (t *terminal) isWith(group int) bool {
 	return group != 0 && t.given == group && t.foreground() == group
 }
 
-// give puts a group of the job in the foreground, if that is for dlm to decide.
+// give puts a group of the job in the foreground, and reports whether it has. It does so only if the
+// foreground group is dlm's own, or one that dlm has put there.
 func (t *terminal) give(group int) bool {
 	ours := t.f != nil && (t.foreground() == t.own || t.isWith(t.given))
 	if !ours || !t.set(group) {
@@ -77,8 +79,9 @@ func (t *terminal) reclaim() {
 	t.given = 0
 }
 
-// set is tcsetpgrp. SIGTTOU would stop a caller in the background. Go cannot stop ignoring a signal, but
-// by then the command has been started, and does not inherit that.
+// set puts a group in the foreground, like tcsetpgrp. If dlm is in the background, it first ignores
+// SIGTTOU, which would stop it. Go cannot undo that, but the command has already been started by then,
+// and so does not inherit the ignored signal.
 func (t *terminal) set(pgrp int) bool {
 	if t.foreground() != t.own {
 		signal.Ignore(unix.SIGTTOU)

@@ -13,8 +13,8 @@ import (
 	"dlm/cmd/dlm/internal/process/jobend"
 )
 
-// tree finds the command and all its descendants, but never the watchdog. dlm and the
-// watchdog have one each.
+// tree finds the command and all its descendants, but never the watchdog. These processes are the tree's
+// members. dlm and its watchdog process each have a tree.
 //
 // A process can leave its group, its session and its parent. Two things still identify it:
 //
@@ -30,7 +30,7 @@ type tree struct {
 	known    map[int]process // the members that the last scan found
 	// dlmExited: dlm's children are moving to another parent, so a list of them would be incomplete.
 	dlmExited bool
-	// orphansUnknown: dlm has exited, and all processes have not been read since.
+	// orphansUnknown: dlm has exited, and no scan of all processes has looked for its orphans yet.
 	orphansUnknown bool
 	// adopts: this is dlm, and it is a subreaper.
 	adopts  bool
@@ -46,7 +46,8 @@ func newTree(dlm, watchdog int) *tree {
 	return t
 }
 
-// track is called by dlm just before it starts the command.
+// track makes dlm a subreaper, and sets the mark that the command will inherit. dlm calls it just before
+// it starts the command.
 func (t *tree) track() {
 	t.adopts = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil
 	if resource, limit, ok := limitForMark(); ok {
@@ -55,8 +56,8 @@ func (t *tree) track() {
 	}
 }
 
-// markLimits can hold a mark without any effect. Linux does not enforce the first two, and a mark is
-// more than 100,000 years of real-time CPU use.
+// markLimits are the resource limits that can hold a mark without any effect. Linux does not enforce the
+// first two, and as a value of the third, a mark allows more than 100,000 years of real-time CPU use.
 var markLimits = []int{unix.RLIMIT_LOCKS, unix.RLIMIT_RSS, unix.RLIMIT_RTTIME}
 
 const leastMark = 1 << 62
@@ -86,13 +87,14 @@ func (t *tree) include(id jobend.ID) {
 	}
 }
 
-// onDLMExit is called by the watchdog.
+// onDLMExit records, in the watchdog, that dlm has exited.
 func (t *tree) onDLMExit() { t.dlmExited, t.orphansUnknown = true, true }
 
 // mark identifies the watchdog, and so this run of the command. Process IDs have 22 bits.
 func (t *tree) mark() uint64 { return leastMark | t.watchdog.started<<22 | uint64(t.watchdog.pid) }
 
-// hasMark reads /proc, because prlimit is refused for another user's process.
+// hasMark reports whether a process has this tree's mark. ok is false if its limits cannot be read. It
+// reads /proc, because prlimit is refused for another user's process.
 func (t *tree) hasMark(pid int) (has, ok bool) {
 	limits, _ := os.ReadFile(fmt.Sprintf("/proc/%d/limits", pid))
 	return bytes.Contains(limits, fmt.Appendf(nil, " %d ", t.mark())), len(limits) > 0
@@ -161,7 +163,8 @@ func (t *tree) scan(list func() []int, visit func(process)) (complete bool) {
 	return complete
 }
 
-// addRelatives removes from others, and adds, the processes whose parent or leader is a member.
+// addRelatives finds the processes in others whose parent, group leader or session leader is a member.
+// It removes each from others, and calls add for it.
 func addRelatives(members, others map[int]process, add func(process)) {
 	isMember := func(pid int) bool { return members[pid].pid != 0 && !isReplaced(members[pid]) }
 	for added := true; added; {
@@ -216,7 +219,7 @@ func (t *tree) listAll(visit func(jobend.Process)) (members []jobend.Process, co
 
 func (t *tree) describe() (members []jobend.Process) {
 	suSessions := map[int]int{}
-	for pid, p := range t.known { // including the dead: su reaps the child that it has terminated late
+	for pid, p := range t.known { // including dead ones, because su is slow to reap a child that it has terminated
 		if pid == p.session && t.known[p.parent].su {
 			suSessions[p.parent] = pid
 		}

@@ -36,9 +36,9 @@ import (
 // reaped, and dlm reaps the watchdog last. In return the watchdog receives every signal sent to
 // the group, so it ignores all that it can. SIGKILL and SIGSTOP affect it along with the command.
 //
-// It is not the command's parent, although it could then adopt all orphans. A parent in the group
-// cannot tell `kill $PPID`, which it must pass on, from `kill 0`, which it must not. And a parent
-// outside the group cannot report the signals that reach the group.
+// The watchdog is not the command's parent, although as the parent it could adopt all orphans. A parent
+// in the group cannot tell `kill $PPID`, which it must pass on, from `kill 0`, which it must not. And a
+// parent outside the group cannot report the signals that reach the group.
 
 // One-byte messages from the watchdog to dlm.
 const (
@@ -47,9 +47,10 @@ const (
 	msgSignal = 128 // plus the number of a signal that it received
 )
 
-// deadlines tells the watchdog when to send SIGTERM and SIGKILL. The times are by steady.Now, and
-// by steady.Shared on the pipe. The zero value tells it to exit because the command has ended. If
-// the pipe closes without that message, dlm has died.
+// deadlines tells the watchdog when to send SIGTERM and SIGKILL. In memory the times are readings of
+// steady.Now. On the pipe they are converted with steady.Shared, so that both processes agree on them.
+// The zero value tells the watchdog to exit because the command has ended. If the pipe closes without
+// that message, dlm has died.
 type deadlines jobend.Deadlines
 
 const deadlinesBytes = 16
@@ -204,7 +205,7 @@ func (wd *watchdog) stop(onSignal func(syscall.Signal)) (acted bool) {
 	}
 }
 
-// reap frees the group's ID, so no signal may be sent to the group afterwards. It follows stop.
+// reap frees the group's ID, so no signal may be sent to the group afterwards. Call it after stop.
 func (wd *watchdog) reap() { _ = wd.cmd.Wait() }
 
 // The watchdog stays on the main thread, which Linux prefers for a process's signals. On another thread it
@@ -258,7 +259,7 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 	}
 }
 
-// reportSignals tells dlm of each broadcast signal that reaches the group, so that dlm does not
+// reportSignals tells dlm of each termination signal that reaches the group, so that dlm does not
 // forward a duplicate, and of each stop signal. finish returns once the signals received so far have
 // been reported.
 func reportSignals() (finish func()) {
@@ -288,7 +289,7 @@ type watchdogState struct {
 	buf        []byte
 	armed      bool // msgReady was sent
 	parentGone bool // dlm has exited
-	termSent   bool // it has taken over
+	termSent   bool // the watchdog has begun to terminate the job
 }
 
 // exitPollInterval is how often the watchdog checks for remaining processes after SIGTERM.
@@ -298,8 +299,8 @@ const exitPollInterval = 50 * time.Millisecond
 // is suspended, but may count less of that time than the clock does.
 const maxSleep = time.Second
 
-// sleepTime returns how long to wait next. It errs short, because time daemons slew the timer but
-// not the clock.
+// sleepTime returns how long to wait next. It returns slightly too little, because NTP may slow down the
+// timer but does not affect steady.Now.
 func (w *watchdogState) sleepTime(now time.Duration) time.Duration {
 	left := w.due.Term - now
 	if w.termSent {
@@ -377,7 +378,7 @@ func (w *watchdogState) act(now time.Duration) (over bool) {
 	}
 	if !w.killTree() || !w.parentGone {
 		_ = unix.Kill(-w.group, unix.SIGKILL)
-		_ = unix.Kill(os.Getpid(), unix.SIGKILL) // it may have left the group, and must not release the lock
+		_ = unix.Kill(os.Getpid(), unix.SIGKILL) // it may have left the group; cleanUp must not run
 	}
 	return true
 }

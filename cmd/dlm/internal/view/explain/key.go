@@ -9,8 +9,8 @@ import (
 	"dlm/client"
 )
 
-// MissingKey reports whether a call has failed because the leader cannot verify the client's JWT yet,
-// and returns the leader's words.
+// MissingKey reports whether a call has failed because the leader cannot verify the client's JWT yet, as
+// when it lacks the issuer's signing key. detail is the leader's explanation.
 func MissingKey(err error) (detail string, missing bool) {
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Reason == dlmv1.Reason_REASON_OVERLOADED {
 		return rejectionText(refused), refused.Answer.GetLimit() != 0

@@ -64,7 +64,7 @@ func rejectionText(e *client.Error) string {
 		return "its hold limit expired"
 	}
 	if e.Detail != "" {
-		return strings.ReplaceAll(e.Detail, "\n", `\n`) // it may quote an operator, who must not add lines
+		return strings.ReplaceAll(e.Detail, "\n", `\n`) // it may quote an operator's text, which must not add lines
 	}
 	return e.Error()
 }

@@ -10,7 +10,8 @@ import (
 	"dlm/client"
 )
 
-// reword returns the text of an error, with better words for those of its causes that have some.
+// reword returns the text of an error. It replaces the texts of wrapped client and gRPC errors by
+// wording for users.
 func reword(err error) string {
 	switch e := err.(type) {
 	case *client.Error:

@@ -45,7 +45,8 @@ func detailOf(e *client.ServerError) string {
 	return human.Inert(human.Plain(withoutRefusalPrefix(e.Detail())))
 }
 
-// withoutRefusalPrefix drops the words of a server that would repeat "refused by".
+// withoutRefusalPrefix removes a prefix of the server's message that would repeat the report's "refused
+// by".
 func withoutRefusalPrefix(text string) string {
 	return strings.Replace(text, "this server refuses the client: ", "", 1)
 }
@@ -89,7 +90,7 @@ func unreachableReport(g *cli.Globals, err error) string {
 		return foreignReport("something that is not a lock server", servers.with(client.CauseOtherProtocol)[0])
 	case servers.has(client.CauseFull) && len(g.Addresses()) == 1:
 		return fmt.Sprintf("dlm: %s answers: %s", g.Server, detailOf(servers.with(client.CauseFull)[0]))
-	case servers.has(client.CauseFull): // a full server is ready, so its status would explain nothing
+	case servers.has(client.CauseFull): // a server at its connection limit still reports that it is ready
 		return "dlm: no server takes the connection:\n  " + servers.lines("\n  ")
 	}
 	told := map[string]string{}
@@ -109,7 +110,7 @@ func foreignReport(who string, e *client.ServerError) string {
 		"--admin is for browsers and metrics.", who, e.Address)
 }
 
-// silenceText says what became of the attempts to connect. It follows a colon.
+// silenceText says what became of the attempts to connect. The caller prints the text after a colon.
 func silenceText(g *cli.Globals, err error, servers serverErrors) string {
 	switch {
 	case len(servers) == 1 && len(g.Addresses()) == 1:

@@ -141,8 +141,9 @@ func (c *columns) flush() error {
 // Reader reads a list.
 type Reader[T any] = func(context.Context) iter.Seq2[T, error]
 
-// OrExactName reads the list of a prefix. If that is denied, it reads the list of the one lock with that
-// name, which may be all that the owner of a lock can read.
+// OrExactName returns a reader that reads ofPrefix, the list for all locks that start with name. If that
+// is denied, it reads ofLock, the list for the one lock with exactly that name. A client may be allowed
+// to read only its own lock.
 func OrExactName[T any](name string, ofPrefix, ofLock Reader[T]) Reader[T] {
 	return func(ctx context.Context) iter.Seq2[T, error] {
 		return func(yield func(T, error) bool) {

@@ -19,7 +19,9 @@ type Explanation struct {
 	Truncated bool       `json:"truncated,omitempty" doc:"true if there may be more obstacles than the server lists"`
 }
 
-// obstacle has only the IDs of parties in JSON, because scripts find holders and waiters there with grep.
+// obstacle is what blocks a waiter on one lock. Its JSON has only the sessions and tokens of the
+// blockers. Whole holders and waiters would be false matches for scripts that search the output with
+// grep.
 type obstacle struct {
 	Lock              string   `json:"lock_name" doc:"lock name"`
 	BehindSession     uint64   `json:"behind_session,omitempty" doc:"session of the lock's next waiter, if that is another one; in a named pool, of the oldest that claims a needed slot"`
@@ -123,7 +125,7 @@ func (o obstacle) causes() (causes []string) {
 	return causes
 }
 
-// NeedsSlots describes Obstacle.missing_slots.
+// NeedsSlots says how many more slots a waiter needs in service, as in "needs 2 more slots in service".
 func NeedsSlots(missing uint64) string {
 	return "needs " + output.Count(int(missing), "more slot") + " in service"
 }
@@ -168,7 +170,7 @@ func (p Party) asCause() string {
 }
 
 // CausesTable writes why a lock's waiters wait, if the server has said so, to follow another table.
-// Neighbors with the same causes share their lines.
+// Consecutive waiters with the same causes share their lines.
 func CausesTable(w io.Writer, l Lock) {
 	if !slices.ContainsFunc(l.Waiters, func(p Party) bool { return p.BlockedBy != nil }) {
 		return

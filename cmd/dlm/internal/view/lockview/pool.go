@@ -11,7 +11,8 @@ import (
 // PoolOf returns the pool of a lock, which is zero if the lock is not a pool.
 func PoolOf(l client.LockInfo) client.PoolInfo { return client.PoolInfo{PoolInfo: l.GetPool()} }
 
-// PoolBlocked is the state of a pool that would be available, but whose waiters lack slots in service.
+// PoolBlocked is the state of a pool that has free slots, but whose waiters need more slots than are in
+// service.
 const PoolBlocked = "blocked"
 
 // PoolState says in a word whether a pool has slots to grant. It is "" if there is no pool.
@@ -33,8 +34,8 @@ func PoolState(p client.PoolInfo) string {
 
 func freeSlots(p client.PoolInfo) uint64 { return p.GetInService() + p.GetDraining() - p.GetTaken() }
 
-// PoolSupply says what a pool can offer to an acquire of slots below a number, or of any if that is 0.
-// It is "" if there is no pool, or if only an exclusive hold is in the way.
+// PoolSupply says what a pool can offer to an acquire. If below is not 0, the acquire can use only slots
+// with lower numbers. The result is "" if there is no pool, or if only an exclusive hold is in the way.
 func PoolSupply(p client.PoolInfo, below uint64) string {
 	switch {
 	case p.Paused():

@@ -16,7 +16,8 @@ import (
 const screenLocks = 500
 
 // Screen prints a list of any length on a terminal. It prints the table if that fits. A terminal would
-// break wider lines in the middle of a token or a name, so each party then gets a block of short lines.
+// break wider lines in the middle of a token or a name, so if the table is too wide, each holder and
+// waiter gets a block of short lines instead.
 type Screen struct {
 	to      io.Writer
 	width   int
@@ -119,7 +120,7 @@ func writeBlocks(w io.Writer, l Lock, width int) {
 	}
 }
 
-// causes writes what blocks a waiter, without repeating those of the waiter ahead of it.
+// causes writes what blocks a waiter, or "the same" if the waiter ahead of it has the same causes.
 func (b block) causes(causes, ahead []string) {
 	if len(causes) > 0 && slices.Equal(causes, ahead) {
 		causes = []string{"the same"}

@@ -12,7 +12,8 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// Shortage is a dlmv1.Shortage as printed.
+// Shortage is a group of waiters in a named pool for which too few matching slots are in service, as
+// printed.
 type Shortage struct {
 	Selector      string   `json:"selector,omitempty" doc:"the waiters' --select"`
 	SlotsBelow    uint64   `json:"slots_below,omitempty" doc:"their --permits, below which their slots must be"`
@@ -24,7 +25,7 @@ type Shortage struct {
 	Reasons       []string `json:"reasons,omitempty" doc:"up to 3 different reasons for which they are disabled"`
 }
 
-// OfShortage returns nil for nil.
+// OfShortage converts a shortage for printing. It returns nil if s is nil.
 func OfShortage(s *dlmv1.Shortage) *Shortage {
 	if s == nil {
 		return nil
@@ -77,7 +78,8 @@ func (s *Shortage) DisabledFor() string {
 	return s.DisabledSlots() + " " + ForReasons(s.Reasons)
 }
 
-// ForReasons completes "disabled" with at least one reason.
+// ForReasons lists the reasons why slots are disabled, as in: for "new hub", "fan". reasons must not be
+// empty.
 func ForReasons(reasons []string) string {
 	quoted := make([]string, len(reasons))
 	for i, why := range reasons {

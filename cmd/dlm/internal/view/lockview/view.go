@@ -53,7 +53,7 @@ type Party struct {
 	BlockedBy *Explanation `json:"blocked_by,omitempty" doc:"waiters only, in 'dlm locks NAME' and 'dlm pools': why it waits"`
 
 	value     []byte
-	Age, Left time.Duration `json:"-"`
+	Age, Left time.Duration `json:"-"` // since the grant or the start of the wait; until it expires
 	Limited   bool          `json:"-"` // Left ends with a hold limit or a wait timeout
 }
 
@@ -72,6 +72,7 @@ func (p Party) Who() string {
 	return text
 }
 
+// OfHolder describes a holder. stamp is the cluster time of the response.
 func OfHolder(h *dlmv1.Holder, stamp uint64) Party {
 	p := Party{
 		Session: h.GetSession(), Label: h.GetLabel(), Client: h.GetWho(), Mode: output.ModeName(h.GetMode()),

@@ -24,7 +24,8 @@ func ToleratedFailures(all []Member) int {
 	return max(0, ready-(voters/2+1))
 }
 
-// markSafeToStop sets SafeToStop. A voter that has the log may be part of the quorum before it is ready.
+// markSafeToStop sets SafeToStop. It judges each voter as if that voter were ready, because a voter that
+// has the log may already be part of the quorum before it is ready.
 func markSafeToStop(all []Member) {
 	for i, v := range all {
 		others := slices.Clone(all)
@@ -180,7 +181,8 @@ func howToReplace(all []Member) string {
 	return "If it is permanently lost, " + replace
 }
 
-// longSilence outlasts most reboots.
+// longSilence is how long a voter must be unreachable before dlm suggests removing it. It is longer than
+// most reboots.
 const longSilence = 2 * time.Minute
 
 // removals returns the commands that remove the voters that have long been silent. It returns none

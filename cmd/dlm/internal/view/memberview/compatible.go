@@ -7,7 +7,8 @@ import (
 	"dlm/cmd/internal/human"
 )
 
-// versionLimits names the members that keep the cluster from writing a newer format, or returns "".
+// versionLimits returns a message that names the members whose --compatible-with keeps the cluster from
+// writing a newer log format, or "".
 func versionLimits(all []Member) string {
 	var limited []string
 	for _, v := range all {
@@ -22,8 +23,8 @@ func versionLimits(all []Member) string {
 		"You can go back to that release. Features that need newer data stay off until no member has the flag."
 }
 
-// oldFormat names the members that keep the cluster from writing a newer format without that flag, or
-// returns "".
+// oldFormat returns a message that names the members that hold the log format back although they have no
+// --compatible-with, or "". They are unreachable or run an older release.
 func oldFormat(all []Member) string {
 	var causes []string
 	for _, v := range all {

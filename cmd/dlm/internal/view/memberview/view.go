@@ -47,7 +47,7 @@ type Member struct {
 	info        *dlmv1.MemberInfo
 	RawID       uint64        `json:"-"`
 	Silent      time.Duration `json:"-"`
-	reported    bool          // to this leader
+	reported    bool          // it has reported to the current leader
 	Unreachable bool          `json:"-"`
 }
 
@@ -119,6 +119,8 @@ func (v Member) shortage() string {
 	return fmt.Sprintf("%dMiB free", v.DiskFree>>20)
 }
 
+// State returns "works" (healthy and ready), "catches up", "silent" (unreachable), "leaves" (being
+// removed) or "differs" (its lock table has diverged).
 func (v Member) State() string {
 	switch {
 	case v.Leaving:

@@ -73,8 +73,8 @@ func (c *Client) HasConfigMap(ctx context.Context, name string) (bool, error) {
 	return err == nil, err
 }
 
-// ApplyConfigMap creates or updates a ConfigMap. A dry run only checks that the API server would
-// accept it. Unlike a POST, an apply can be permitted for one name.
+// ApplyConfigMap creates or updates a ConfigMap. A dry run only checks that the API server would accept
+// it. It uses server-side apply, because RBAC can restrict that to one name, unlike a POST.
 func (c *Client) ApplyConfigMap(ctx context.Context, name string, data map[string]string, dryRun bool) error {
 	body, err := json.Marshal(map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]string{"name": name}, "data": data,
