@@ -45,12 +45,12 @@ type authFailure struct {
 	err  *ServerError
 }
 
-// trackAuthFailure records whether a connection ended with an authentication failure. A call fails
-// once every listed server has rejected the client since the call began. Earlier rejections do not
-// count, because the server may accept the client by now.
+// trackAuthFailure records whether a connection ended with an authentication failure. A call fails once
+// every server that was passed to Dial has rejected the client since the call began. Earlier rejections
+// do not count, because the server may accept the client by now.
 func (l *loop) trackAuthFailure(cn *conn, authFailed bool, why error, now time.Duration) {
 	if cn.to.Server >= l.servers {
-		return // a learned server, not a listed one
+		return // the cluster advertised this server; it was not passed to Dial
 	}
 	if !authFailed {
 		delete(l.authFailed, cn.to.Server)

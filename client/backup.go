@@ -109,7 +109,8 @@ func backupFrom(ctx context.Context, n *network, attempt int, r BackupReceipt, w
 	return began, n.atServer(cc, err)
 }
 
-// copyBackup streams a backup to w. It calls first as soon as data arrives.
+// copyBackup streams a backup to w. It calls the function first whenever data arrives, before writing
+// it.
 func copyBackup(ctx context.Context, cc *grpc.ClientConn, r BackupReceipt, w io.Writer, first func()) (began bool, err error) {
 	stream, err := dlmv1grpc.NewAdminClient(cc).Backup(ctx, &dlmv1.BackupRequest{ConfirmationKey: r.key})
 	for err == nil {

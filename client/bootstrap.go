@@ -19,13 +19,14 @@ import (
 	"dlm/internal/reach"
 )
 
-// Bootstrap forms a cluster from one empty server, or from several that were started to join each
-// other. Under TLS, the cluster's first rules name only the client's certificate. It returns the
+// Bootstrap forms a cluster from one empty server, or from several that were started to join each other.
+// Under TLS, the cluster's first permission rules name only the client's certificate. It returns the
 // cluster ID once all of the servers are members.
 //
-// It asks every server that the client lists, and the one that it bootstraps asks every server that it
-// joins. It changes nothing and returns [ErrExists] if one of them belongs to a cluster, and otherwise
-// [ErrRefused] if one does not respond.
+// Bootstrap first asks every server that was passed to [Dial] whether it belongs to a cluster. The
+// server chosen for the bootstrap asks the same of every server in its --join list. If any of these
+// belongs to a cluster, Bootstrap changes nothing and returns [ErrExists]. Otherwise, if any does not
+// respond, it changes nothing and returns [ErrRefused].
 //
 // It also fails with [ErrRefused] unless at least expect servers answer. Set that when the servers
 // join a DNS name that may not list all of them yet.
@@ -67,11 +68,11 @@ type listedServer struct {
 
 func (s listedServer) isIPv6() bool { return strings.HasPrefix(s.endpoint, "[") }
 
-// foundReply is the outcome of calling Found at one server.
+// foundReply is the outcome of calling Found, the RPC that bootstraps a cluster, at one server.
 type foundReply struct {
 	from      listedServer
 	reached   bool // the handshake has succeeded
-	onlyJoins bool
+	onlyJoins bool // it refuses the bootstrap only because its --join omits its own address
 	cluster   []byte
 	err       error
 }
@@ -109,8 +110,8 @@ func (n *network) listedServers(ctx context.Context) (servers []listedServer) {
 	return servers
 }
 
-// inquire asks all servers at once whether they have a cluster. The first that has one ends the wait
-// for the others.
+// inquire asks all servers at once whether they belong to a cluster. As soon as one does, it stops
+// waiting for the others.
 func (n *network) inquire(ctx context.Context, servers []listedServer, by string) []foundReply {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -128,7 +129,7 @@ func (n *network) inquire(ctx context.Context, servers []listedServer, by string
 	return replies
 }
 
-// chooseFounder returns the server to bootstrap, if the inquiry has shown that all are empty.
+// chooseFounder returns the server to bootstrap, if the replies from inquire show that all are empty.
 func chooseFounder(replies []foundReply) (none listedServer, err error) {
 	var empty []foundReply
 	var unreached, undecided error
@@ -154,7 +155,7 @@ func chooseFounder(replies []foundReply) (none listedServer, err error) {
 		return none, fmt.Errorf("%w: %s does not answer (%v); every listed server must run, "+
 			"because any of them may belong to a cluster", ErrRefused, silent.Address, silent.Err)
 	}
-	// If all of them only join others, the first one's refusal says so.
+	// If all have onlyJoins set, choose the first, whose refusal will explain the cause.
 	first := slices.IndexFunc(empty, func(r foundReply) bool { return !r.onlyJoins })
 	return empty[max(first, 0)].from, nil
 }
@@ -174,6 +175,7 @@ func reachedInOtherFamily(s listedServer, replies []foundReply) (reached bool) {
 	return reached
 }
 
+// found calls the Found RPC at one server.
 func (n *network) found(ctx context.Context, s listedServer, request *dlmv1.FoundRequest) foundReply {
 	cc, err := n.connectToListed(ctx, s)
 	if err != nil {

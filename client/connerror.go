@@ -23,9 +23,9 @@ type connError struct {
 	err      error
 }
 
-// recordConnError replaces a server's error, and publishes all of them in Client.connErr. An error
-// from a server that responded outranks one from a dead address of the same name. A listed server's
-// error outranks that of a server learned from the cluster.
+// recordConnError replaces a server's error, and publishes all of them in Client.connErr. An error from
+// a server that responded outranks one from a dead address of the same name. The error of a server that
+// was passed to Dial outranks that of a server learned from the cluster.
 func (l *loop) recordConnError(c connError) {
 	learned := func(e connError) bool { return e.server >= l.servers }
 	outranks := func(old connError) bool {

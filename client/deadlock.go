@@ -16,7 +16,8 @@ type Stuck struct {
 	Label   string
 	Lock    string
 	// BlockedBy is the session that holds Lock, or is queued for it ahead of Session. It is the next
-	// session in the cycle, or belongs to the same process, or is a 'dlm lock' that encloses it.
+	// session in the cycle, or another session of that one's process, or the session of a 'dlm lock'
+	// command in which that process is nested.
 	BlockedBy    uint64
 	BlockerLabel string
 	// BlockerToken is the token of that session's hold, or 0 if it is only queued. Revoking the hold
@@ -61,11 +62,12 @@ func (c *Client) FindDeadlock(ctx context.Context) (Deadlock, error) {
 	return report.Cycle, err
 }
 
-// CheckDeadlock looks for a cycle of processes that wait for each other's locks. It ignores waits
-// with a timeout and holds with a hold limit, because those end by themselves. It reads all locks,
-// and returns [ErrDenied] if the client may not. If it finds a cycle, it reads them again after 3 s,
-// or after half the time that ctx has left, and reports only a cycle of waits that have lasted.
-// A wait for a lock that its own session holds is taken for a goroutine that awaits its turn.
+// CheckDeadlock looks for a cycle of processes that wait for each other's locks. It ignores waits with a
+// timeout and holds with a hold limit, because those end by themselves. It reads all locks, and returns
+// [ErrDenied] if the client lacks permission for that. If it finds a cycle, it reads them again after 3
+// s, or after half the time that ctx has left, and reports only a cycle of waits that have lasted. A
+// session that waits for a lock which it holds itself is not reported: one of its goroutines is assumed
+// to be waiting for another.
 //
 // Sessions belong to one process if they have the same principal and their default labels name the
 // same program, host and process ID. A 'dlm lock' waits for the 'dlm lock' commands that are nested in it.

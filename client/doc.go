@@ -6,10 +6,10 @@
 //		return work(ctx, l.Token())
 //	})
 //
-// Locks belong to a [Session], which is a lease that the client renews in the background. If
-// renewals fail for the session's TTL, the session expires and all of its locks are lost. The client
-// opens a session for its own Do, Lead and Lock methods, and replaces it for later locks.
-// [Client.OpenSession] opens further ones, which the caller manages.
+// Locks belong to a [Session], which is a lease that the client renews in the background. If renewals
+// fail for the session's TTL, the session expires and all of its locks are lost. The client opens a
+// session for its own Do, Lead and Lock methods, and opens a new one for later locks if that session is
+// lost. [Client.OpenSession] opens further ones, which the caller manages.
 //
 // Every grant comes with a fencing token that is greater than all earlier tokens of any lock. A
 // resource can protect itself against stale holders by rejecting tokens lower than the highest it
@@ -26,7 +26,7 @@
 //  2. A call blocks until it completes, its context is done or, for a method of a Session or a
 //     Lock, the session is lost. Until then, the client retries after lost packets, broken
 //     connections and server restarts. Set a deadline to bound the wait. A try, or an acquire with
-//     [Wait], fails with [ErrUnavailable] 5 s after its time.
+//     [Wait], fails with [ErrUnavailable] 5 s after its wait ends.
 //  3. A Lock call that fails leaves nothing behind. The client cancels its place in the queue, and
 //     releases the lock if the grant arrives too late.
 //  4. While [Lock.Held] returns true, or [Lock.Context] is not done, no other client is told that
@@ -42,9 +42,9 @@
 // # Failover and overload
 //
 // The client keeps a standby connection to each follower, and switches to it when that member becomes
-// the leader. Among more than 512 clients, one that only renews waits until 40% of its lease is left, so
-// it may learn of a revocation that late. Behind a load balancer or over gRPC there are no standby
-// connections, so a failover needs a longer TTL.
+// the leader. If the cluster has more than 512 clients, a client that only renews its sessions delays
+// the switch until 40% of its lease is left, so it may learn of a revocation that late. Behind a load
+// balancer or over gRPC there are no standby connections, so a failover needs a longer TTL.
 //
 // When the server is overloaded, the client queues requests locally, but never renewals, releases or
 // cancellations. Of the calls with a deadline, the newest is sent first, so that it can still finish in

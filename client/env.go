@@ -23,11 +23,12 @@ const defaultServer = "127.0.0.1:50051"
 //	DLM_TOKEN_FILE             the argument of WithTokenFile
 //
 // Options win over variables. [WithServers] replaces DLM_SERVER, and [WithTLS] or [WithTLSConfig]
-// replaces all three variables for TLS. With a certificate or a token among the options, the client
-// takes neither from the variables.
+// replaces all three variables for TLS. With a certificate or an access token among the options, the
+// client takes neither from the variables.
 //
-// A token that a job has inherited from dlm goes only to the inherited addresses, or to servers that
-// the inherited CA file verifies. Otherwise the client connects without it, and a denial says so.
+// An access token that a job has inherited from 'dlm lock' goes only to the inherited addresses, or to
+// servers that the inherited CA file verifies. Otherwise the client connects without it, and a denial
+// says so.
 func DialEnv(opts ...Option) (*Client, error) {
 	return Dial("", append(slices.Clip(opts), (*options).fillFromEnv)...)
 }
@@ -42,7 +43,8 @@ func readEnvCredentials() envCredentials {
 	}
 }
 
-// preferOwn drops the identity that a job has inherited from dlm, if the job has set another.
+// preferOwn drops the certificate or access token that a job has inherited from 'dlm lock', if the job
+// has set credentials of the other kind itself.
 func (c *envCredentials) preferOwn() {
 	inherited, _ := url.ParseQuery(os.Getenv("DLM_INHERITED_CLUSTER"))
 	ownCert := c.cert != "" && c.cert != inherited.Get("cert")
@@ -91,7 +93,7 @@ func (o *options) applyFrom(source string, opt Option) {
 	}
 }
 
-// explainDenial adds to a denial that the client has not presented its job's token.
+// explainDenial adds a hint to a denial if DialEnv has withheld the job's inherited access token.
 func (c *Client) explainDenial(err error) error {
 	denied := errors.Is(err, ErrDenied) || errors.Is(err, ErrUnauthenticated)
 	if !denied || !c.withholdsToken {

@@ -39,10 +39,10 @@ var (
 	// ErrDenied means that the client lacks permission. The message names the principal that the
 	// server sees.
 	ErrDenied = engine.ErrDenied
-	// ErrTokenExpired means that the client's access token or JWT has expired, and so cannot start new
-	// work. Its holds and its acquires in the server's queue are unaffected. But it cannot replace a lost
-	// session, and a call that has waited inside the client fails when its turn comes. The error also
-	// matches ErrDenied.
+	// ErrTokenExpired means that the client's access token or JWT has expired, so the client cannot open
+	// sessions or acquire further locks. Its holds, and its acquires that are already in the server's
+	// queue, are unaffected. But it cannot replace a lost session, and an acquire that was still waiting
+	// inside the client fails when it is sent. The error also matches ErrDenied.
 	ErrTokenExpired = engine.ErrTokenExpired
 	// ErrPermits means that the semaphore is in use with a different number of permits, that a pool has
 	// too few slots in service, or that a shared acquire of a pool asks for none. The message says which.
@@ -56,9 +56,10 @@ var (
 	// ErrNotExclusive means that the operation requires an exclusive hold.
 	ErrNotExclusive = engine.ErrNotExclusive
 
-	// ErrUnavailable means that no server responded, or that the cluster refused the request for now. It
-	// ends a try or a [Wait] 5 s after its time. If a call's context ends while the client is
-	// disconnected, the error matches both this and the context's error.
+	// ErrUnavailable means that no server responded, or that the cluster refused the request for now. A
+	// try, or a call with [Wait], fails with it if there is no answer 5 s after the wait has ended. If a
+	// call's context ends while the client is disconnected, the error matches both this and the
+	// context's error.
 	ErrUnavailable = engine.ErrUnavailable
 	// ErrDeadline means that the context's deadline passed. The error also matches
 	// context.DeadlineExceeded.

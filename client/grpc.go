@@ -47,8 +47,8 @@ func (o *grpcDialer) dial(ctx context.Context, addr string) (stream, error) {
 	return dlmv1grpc.NewLocksClient(cc).Stream(ctx)
 }
 
-// Administrative calls start over after roundTime, and allow twice as long each time: a load
-// balancer may have picked a frozen server, or the network may just be slow.
+// Connecting for an administrative call starts over after roundTime, and each further round may take
+// twice as long: a load balancer may have picked a frozen server, or the network may just be slow.
 const (
 	roundTime     = 2 * time.Second
 	maxRoundPause = time.Second
@@ -98,7 +98,8 @@ func (n *network) connectTo(ctx context.Context, addr string, attempt int) (cc *
 	return cc, nil
 }
 
-// atServer names the server in the error of an administrative call, if that server is the cause.
+// atServer adds the server's address to the error of an administrative call, if that server is
+// unavailable or has rejected the credentials.
 func (n *network) atServer(cc *grpc.ClientConn, err error) error {
 	if !errors.As(err, new(unavailableStatus)) && !errors.Is(err, ErrUnauthenticated) {
 		return err

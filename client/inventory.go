@@ -10,9 +10,11 @@ import (
 	"dlm/internal/inventory"
 )
 
-// A SlotSpec is an entry of an inventory. Readers of the pool see it, so it must have no secrets.
+// A SlotSpec is an entry of an inventory, the list of a pool's named slots. Readers of the pool see it,
+// so it must have no secrets.
 type SlotSpec struct {
-	// Name is unique, and is not a number. Like a value, it has no commas or control characters.
+	// Name is unique, and is not a number. Like an attribute's value, it has no commas or control
+	// characters.
 	Name string
 	// Attributes have keys that match [a-z][a-z0-9_]*, other than name, number and dirty.
 	Attributes map[string]string
@@ -30,26 +32,28 @@ type SlotChange struct {
 // Applied is the result of [Client.ApplyInventory].
 type Applied struct {
 	Changes []SlotChange
-	// Rejected counts the waiters that too few slots match now.
+	// Rejected counts the waiters that were rejected because too few slots now match their selectors.
 	Rejected uint64
 }
 
 // PoolPrune lets [Client.ApplyInventory] remove the slots that the inventory lacks.
 func PoolPrune() PoolOption { return func(o *poolOptions) { o.prune = true } }
 
-// PoolNameHeld lets [Client.ApplyInventory] give a pool its first names while it has holders. They know
-// their slots by number, so the inventory must number the slots as they do.
+// PoolNameHeld lets [Client.ApplyInventory] give a pool its first names while it has holders. Those
+// holders know their slots only by number, so the inventory must give each name the number by which they
+// know that slot.
 func PoolNameHeld() PoolOption { return func(o *poolOptions) { o.nameHeld = true } }
 
 // PoolDryRun makes [Client.ApplyInventory] return its result or error, but change nothing.
 func PoolDryRun() PoolOption { return func(o *poolOptions) { o.dryRun = true } }
 
-// ApplyInventory defines a pool of named slots, or replaces its inventory, in one change. A name keeps
-// its number, and stays disabled. New and changed slots are dirty. [Client.GetPool] returns the inventory.
+// ApplyInventory defines a pool of named slots, or replaces its inventory, in one change. A slot whose
+// name remains keeps its number, and stays disabled if it was. New and changed slots are dirty (see
+// [Slot]). [Client.GetPool] returns the inventory.
 //
 // It returns [ErrInUse] if it would change or remove a held slot: disable the slot, and wait for its
-// release. Under an exclusive hold of the pool, it may change attributes, once all servers run release
-// 0.11.
+// release. While the whole pool is held exclusively, it may still change attributes, provided that all
+// servers run release 0.11 or later.
 func (c *Client) ApplyInventory(ctx context.Context, pool string, slots []SlotSpec, opts ...PoolOption) (Applied, error) {
 	what := fmt.Sprintf("apply the inventory of %q", pool)
 	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_APPLY}

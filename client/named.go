@@ -23,8 +23,9 @@ type Slot struct {
 // Select is like [Pool], but takes only named slots that meet all terms of a selector, such as
 // "os=android,name!=pixel-a". A missing attribute counts as empty. [Lock.NamedSlots] returns the slots.
 //
-// The terms "version>=13" and "version<17.5" compare numbers separated by dots, part by part. Any other
-// value matches neither. Until all servers run release 0.11, they fail with [ErrUnsupported].
+// The terms "version>=13" and "version<17.5" compare numbers separated by dots, part by part. An
+// attribute of any other form matches neither. Until all servers run release 0.11, such terms fail with
+// [ErrUnsupported].
 //
 // The call fails with [ErrPermits] if too few slots match, and waits while they are disabled. It takes
 // one pool. With [Reentrant], it fails with [ErrAlreadyHeld] if the session holds only other slots.
@@ -52,7 +53,8 @@ func (lk *Lock) NamedSlots() []Slot {
 	return nil
 }
 
-// NamedSlots is [Lock.NamedSlots] for a holder in a [LockInfo], or for the inventory of a [PoolInfo].
+// NamedSlots returns the named slots in ranges, which come from a holder in a [LockInfo] or from the
+// inventory of a [PoolInfo].
 func NamedSlots(ranges []*dlmv1.SlotRange) (slots []Slot) {
 	for _, r := range ranges {
 		if slot := slotOf(r.GetFirst(), r.GetNamed()); slot != nil {
@@ -85,8 +87,8 @@ func (lk *Lock) MarkClean() error {
 }
 
 // MarkDisabled makes the following [Lock.Unlock], HandOver or Close disable the named slots, before any
-// waiter gets them. It needs no pools permission. why is cut to 256 bytes. The errors are those of
-// [Lock.MarkClean].
+// waiter gets them. It needs no pools permission. The reason why is truncated to 256 bytes. The errors
+// are those of [Lock.MarkClean].
 func (lk *Lock) MarkDisabled(why string) error {
 	why = strings.ToValidUTF8(why[:min(len(why), dlmv1.MaxSlotTextBytes)], "")
 	return lk.markSlots(func(l *loop) { l.engine.MarkDisabled(lk.s.id, lk.Token(), why) })

@@ -93,7 +93,8 @@ func (c *Client) confirmContact(ctx context.Context, name string, limit time.Dur
 		}
 		sent := time.Now()
 		read, cancel := context.WithDeadline(ctx, confirmed.Add(limit))
-		// A watch without a position is answered at once, and needs the same permission as Observe.
+		// A watch without a log index to resume from is answered at once, and needs the same permission
+		// as Observe.
 		watch := &watcher{WatchLocks: &dlmv1.WatchLocks{Lock: name, Holders: true}}
 		_, err := c.watch(read, fmt.Sprintf("observe %q", name), watch)
 		cancel()

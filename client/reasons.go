@@ -8,7 +8,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Enabling says which reasons [Client.Enable] removes from which slots.
+// Enabling selects disabled slots for [Client.Enable], and says which of their reasons to remove. Each
+// [Client.DisableSlot] gives a slot a reason, and the slot stays disabled while it has any.
 type Enabling struct {
 	// Exactly one of these chooses the slots. Slots has names or decimal numbers, and Selector is as
 	// for [Select].
@@ -16,8 +17,8 @@ type Enabling struct {
 	Selector  string
 	WholePool bool
 
-	// Why is the one reason to remove, and All removes all. Selector and WholePool need one of them.
-	// With neither, Enable fails with [ErrInvalid] if a slot has several reasons.
+	// Why is the one reason to remove, and All removes every reason. Selector and WholePool need either
+	// Why or All. With neither, Enable fails with [ErrInvalid] if a slot has several reasons.
 	Why *string
 	All bool
 }
@@ -59,8 +60,8 @@ func (e Enabling) check() error {
 }
 
 // DisableMatches is [Client.DisableSlots] for the named slots that match a selector, and returns the
-// numbers of those that lacked the reason. It fails with [ErrNotFound] if none matches, and with
-// [ErrUnsupported] below log format 11.
+// numbers of the slots that did not have this reason yet. It fails with [ErrNotFound] if none matches,
+// and with [ErrUnsupported] below log format 11.
 func (c *Client) DisableMatches(
 	ctx context.Context, pool, selector, why string, opts ...PoolOption,
 ) (changed []uint64, err error) {

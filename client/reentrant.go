@@ -9,7 +9,7 @@ import (
 	"dlm/client/engine"
 )
 
-// lockReentrant is Lock with Reentrant.
+// lockReentrant joins the session's hold of the lock if there is one, and otherwise acquires the lock.
 func (s *Session) lockReentrant(ctx context.Context, o lockOptions) (lk *Lock, err error) {
 	a := o.acquire
 	what := describe(fmt.Sprintf("lock %q", a.GetLock()))
@@ -53,7 +53,7 @@ func (l *loop) newHandle(s *Session, name string, token uint64) *Lock {
 	lk := newLock(s, name, dlmv1.Mode_MODE_EXCLUSIVE)
 	lk.shared.Store(l.engine.Shared(s.id, token))
 	lk.token.Store(token)
-	if s.ended { // it ended within the same flush
+	if s.ended { // it ended within the same engine.Flush
 		lk.end(context.Cause(s.ctx))
 		return lk
 	}

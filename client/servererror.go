@@ -13,10 +13,10 @@ import (
 	"dlm/wire"
 )
 
-// A ServerError says why the client cannot use one server. Get those of a failed call with
-// [ServerErrors].
+// A ServerError says why the client cannot use one server. [ServerErrors] extracts them from the error
+// of a failed call.
 type ServerError struct {
-	Address string // as listed, or as learned from the cluster
+	Address string // as passed to Dial, or as learned from the cluster
 	Err     error
 }
 

@@ -7,6 +7,7 @@ import (
 	"dlm/internal/testhook"
 )
 
+// init gives package dlmtest a way to list, by token, the contexts of a client's holds of one lock.
 func init() {
 	testhook.Holds = func(c any, lock string) map[uint64][]context.Context {
 		var locks []*Lock

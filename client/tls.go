@@ -106,8 +106,8 @@ func (e security) encrypt(ctx context.Context, raw net.Conn, host string) (net.C
 // protocol_version and no_application_protocol.
 var permanentAlerts = []uint64{40, 70, 120}
 
-// isPermanentAlert needs reflection, because crypto/tls does not export the type of an alert that it
-// has received.
+// isPermanentAlert reports whether the other side has sent one of permanentAlerts. It needs reflection,
+// because crypto/tls does not export the type of an alert that it has received.
 func isPermanentAlert(err *net.OpError) bool {
 	alert := reflect.ValueOf(err.Err)
 	return err.Op == "remote error" && alert.CanUint() && slices.Contains(permanentAlerts, alert.Uint())

@@ -41,9 +41,10 @@ var ErrTokenFile = errors.New("access token")
 // connection, so a token can be replaced without losing a lock. Until the cluster accepts the new
 // token, the sessions keep using the previous one, even if it has expired.
 //
-// If the new token has another name, the client goes on under the previous name while it holds or awaits
-// a lock. Its sessions then end with [ErrSessionClosed], and new ones belong to the new name. If the
-// previous token expires before that, new work fails with [ErrTokenExpired] in the meantime.
+// If the new token belongs to another principal, the client continues as the previous principal while it
+// holds or awaits a lock. Its sessions then end with [ErrSessionClosed], and new ones belong to the new
+// principal. If the previous token expires before that, new sessions and acquires fail with
+// [ErrTokenExpired] in the meantime.
 func WithTokenFile(file string) Option {
 	return func(o *options) {
 		f := &tokenFile{name: file}
@@ -56,10 +57,10 @@ func WithTokenFile(file string) Option {
 	}
 }
 
-// WithToken is like [WithTokenFile] but gets the token from a function. The client calls it for
+// WithToken is like [WithTokenFile] but gets the access token from a function. The client calls it for
 // each new connection and each gRPC call, when the token has expired, and every ten seconds. Sessions
-// that use a JWT reconnect without calling it. Each new token costs a connection, so the function
-// should reuse one while it is valid.
+// that use a JWT reconnect without calling it. Each new token costs a connection, so the function should
+// reuse one while it is valid.
 func WithToken(token func() (string, error)) Option {
 	return func(o *options) {
 		o.tokenEvery = tokenFuncInterval
@@ -93,7 +94,7 @@ func WithFallbackTokens(tokens ...string) Option {
 	return func(o *options) { o.fallbackTokens = tokens }
 }
 
-// checkToken validates a token's syntax. Its errors never quote the input, which may be another
+// checkToken validates an access token's syntax. Its errors never quote the input, which may be another
 // secret.
 func checkToken(token string) error {
 	invalidRune := func(r rune) bool { return r <= ' ' || r > '~' }
@@ -230,7 +231,8 @@ func (c *Client) NewExpiringToken(ctx context.Context, who string, expires time.
 	return c.newToken(ctx, who, " "+acl.ExpiryMark+date)
 }
 
-// newToken adds a token's line to the permissions. suffix ends its comment.
+// newToken creates an access token, and adds a line with its hash to the permissions. The suffix is
+// appended to that line's comment.
 func (c *Client) newToken(ctx context.Context, who, suffix string) (token string, err error) {
 	if acl.IsWorkload(who) || jwttext.Contains(who) {
 		return "", fmt.Errorf("client: create a token: %w: a client's name must not be a JWT or start with %s",
@@ -251,11 +253,11 @@ func (c *Client) newToken(ctx context.Context, who, suffix string) (token string
 	})
 }
 
-// WithdrawToken revokes access tokens. The argument which is either a principal, to revoke all of
-// its tokens, or the first 8 or more hex digits of one token's hash. A client with a revoked token
-// keeps its locks and can release them, and its errors include why. WithdrawToken returns
-// [ErrNotFound] if no valid token matches. If the permissions have no room for why, it revokes the
-// tokens without a reason.
+// WithdrawToken revokes access tokens. The first string names either a principal, to revoke all of its
+// tokens, or one token by the first 8 or more hex digits of its hash. The second is the reason, which
+// the affected clients see in their errors. A client with a revoked token keeps its locks and can
+// release them. WithdrawToken returns [ErrNotFound] if no valid token matches. If the reason would make
+// the permissions too large, it revokes the tokens without one.
 func (c *Client) WithdrawToken(ctx context.Context, which, why string) (err error) {
 	// If the permissions would exceed their size limit, retry without the reason: servers reserve
 	// space to mark every token as revoked.

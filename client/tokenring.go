@@ -13,14 +13,16 @@ import (
 	"dlm/wire"
 )
 
-// tokenRing holds the tokens that the engine knows by their version numbers. It belongs to the loop.
+// tokenRing holds the client's current and earlier access tokens, which the engine knows only by version
+// numbers. The source is the application's token file or function. The ring belongs to the loop.
 type tokenRing struct {
 	byVersion map[int]string // lacks the newest until the source has been read
 	newest    int
 	refusal   error // the latest refusal of the newest token, until that token is accepted
 }
 
-// newTokenRing numbers fallback tokens as engine.Config.EarlierCredentials does.
+// newTokenRing gives the fallback tokens the versions from 0 up, and the client's own first token the
+// next one, as engine.Config.EarlierCredentials expects.
 func newTokenRing(fallbacks []string) tokenRing {
 	ring := tokenRing{byVersion: map[int]string{}, newest: len(fallbacks)}
 	for version, token := range fallbacks {
@@ -29,8 +31,8 @@ func newTokenRing(fallbacks []string) tokenRing {
 	return ring
 }
 
-// tokenFor returns the token for a dial, or "" if the source is to be asked. A session never waits
-// for the source of a JWT, which may depend on the issuer.
+// tokenFor returns the token for a dial, or "" if the source must be asked. A client with a session
+// reuses its JWT instead of waiting for the source, which may depend on the issuer being up.
 func (r *tokenRing) tokenFor(d engine.Dial) string {
 	token := r.byVersion[d.Credentials]
 	if d.Reread || d.Credentials == r.newest && !wire.IsJWT(token) {
@@ -97,8 +99,8 @@ func (c *Client) pollToken(every time.Duration) {
 	}
 }
 
-// reportEnd tells the engine that a connection has ended. It returns the error for the application,
-// and whether no credentials of the client can succeed at that server.
+// reportEnd tells the engine that a connection has ended. It returns whether that server has rejected
+// all of the client's credentials, and the error for the application.
 func (l *loop) reportEnd(cn *conn, err error, now time.Duration) (authFailed bool, why error) {
 	cause, detail := classify(err)
 	if l.c.token == nil || cause != CauseCredentials && cause != CauseNotReady {
@@ -122,8 +124,8 @@ func (l *loop) reportEnd(cn *conn, err error, now time.Duration) (authFailed boo
 	return l.engine.Refused(now, cn.id, cause == CauseCredentials), err
 }
 
-// doWithToken is like doOnce, but repeats a call that was denied to an expired token for as long as
-// the engine expects a newer token to be accepted.
+// doWithToken runs a call to completion. If the call is denied because the access token has expired, it
+// repeats the call for as long as the engine expects a newer token to be accepted.
 func (c *Client) doWithToken(ctx context.Context, op operation) (engine.Completion, error) {
 	first := c.now()
 	for last, reread := first, false; ; last, reread = c.now(), true {
@@ -153,7 +155,8 @@ func (c *Client) doWithToken(ctx context.Context, op operation) (engine.Completi
 	}
 }
 
-// withTokenRefusal adds to an error why the newest token is not in use, if that is so.
+// withTokenRefusal adds the server's refusal of the newest token to an error, if that token is still not
+// accepted.
 func (l *loop) withTokenRefusal(err error) error {
 	if l.tokens.refusal == nil || slices.Contains(l.engine.AcceptedCredentials(), l.tokens.newest) {
 		return err

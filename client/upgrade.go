@@ -46,9 +46,9 @@ func (lk *Lock) Upgrade(ctx context.Context, opts ...LockOption) error {
 }
 
 // Downgrade converts an exclusive hold to a shared one without releasing it, so no other client can
-// change the protected data in between. Shared waiters at the front of the queue are granted the
-// lock immediately. On success, the lock has a new token. Downgrading a shared hold does nothing.
-// Only the [Permits], [Pool], [Weight] and [Value] options apply. Without the first two, a hold that was
+// change the protected data in between. Shared waiters at the front of the queue are granted the lock
+// immediately. On success, the lock has a new token. Downgrading a shared hold does nothing. Only the
+// [Permits], [Pool], [Weight] and [Value] options apply. Without Permits or Pool, a hold that was
 // upgraded from a semaphore hold gets its permits and weight back. If a pool has too few slots in
 // service, Downgrade returns [ErrPermits], and the hold stays exclusive.
 //

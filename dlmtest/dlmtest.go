@@ -63,7 +63,7 @@ func Start(t testing.TB, change ...func(*grpcserver.Options)) *Server {
 	return s
 }
 
-// clock is the runtime's, which synctest makes virtual.
+// clock reads the Go runtime's clock, which synctest makes virtual.
 func (s *Server) clock() time.Duration { return time.Since(s.began) }
 
 func (s *Server) start() {
@@ -130,8 +130,8 @@ func (s *Server) dial(way *link, opts ...client.Option) *client.Client {
 }
 
 // Cut partitions the given clients from the server. If none are given, it partitions all clients,
-// including those created before the next Mend of all. Traffic stops in both directions without any
-// error, as if a cable had been pulled.
+// including those created before the next Mend without arguments. Traffic stops in both directions
+// without any error, as if a cable had been pulled.
 func (s *Server) Cut(clients ...*client.Client) {
 	if len(clients) == 0 {
 		s.setAllCut(true)
@@ -192,7 +192,7 @@ func (s *Server) Expire(session *client.Session) {
 	}
 	<-session.Context().Done()
 	for s.running != nil && s.lives(session.ID()) {
-		time.Sleep(max(session.TTL()/100, time.Millisecond)) // clocks may differ by so much
+		time.Sleep(max(session.TTL()/100, time.Millisecond)) // the server notices a little later than the client
 	}
 }
 
@@ -210,9 +210,9 @@ func (s *Server) lives(session uint64) bool {
 }
 
 // Revoke revokes a lock from all of its holders, like `dlm revoke`. When it returns, the holders that
-// use a client from [Server.Client] know, unless they are partitioned: [client.Lock.Held] is false and
-// the lock's context is done. The next holder waits for their [client.Lock.Unlock], up to a TTL. The
-// server must be running.
+// use a client from [Server.Client] have seen the revocation, unless they are partitioned:
+// [client.Lock.Held] is false and the lock's context is done. The next holder waits for their
+// [client.Lock.Unlock], up to a TTL. The server must be running.
 func (s *Server) Revoke(lock, why string) {
 	s.t.Helper()
 	if s.running == nil {

@@ -95,7 +95,7 @@ const maxLatency = 10 * time.Minute
 // failed.
 const leastGrace = time.Second
 
-// An operation must start within 1/lateness of its deadline.
+// With a fixed Rate, an operation is skipped if it would start more than Deadline/lateness late.
 const lateness = 10
 
 func newTally() *tally {

@@ -13,12 +13,12 @@ import (
 type Workload struct {
 	Name string
 	What string // one operation, in words
-	// once: the operations are numbered and each is done once; the run ends when all are.
+	// once means that the operations are numbered and each is done once. The run ends when all are done.
 	once bool
-	// apart: the workers contend for one lock, so by default each has its own session. Calls in one
-	// session would queue in the client library.
+	// apart means that the workers contend for one lock, so by default each has its own session. Calls
+	// in one session would queue in the client library.
 	apart bool
-	// idle: there are no operations; the run only waits.
+	// idle means that there are no operations, and the run only waits.
 	idle bool
 	// begin is called by each worker before its first operation of a run.
 	begin func(context.Context, *world, int) error

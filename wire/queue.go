@@ -9,10 +9,12 @@ import (
 	"sync/atomic"
 )
 
-// A TLS connection cannot resume a partial write, and holds a mutex while it writes. So StartSend can
-// use it only if no write underneath it ever blocks, not even its reader's reply to a key update.
+// A TLS connection cannot resume a partial write, and holds a mutex while it writes. So Conn.StartSend,
+// which must not block, can use TLS only if no write underneath it ever blocks. That includes the reply
+// that the TLS reader writes to a key update. This file provides such a writer.
 
-// maxQueued is well above the records of one piece.
+// Data is passed to TLS in pieces of pieceBytes. maxQueued bounds the sendQueue, and is well above the
+// size of the TLS records of one piece.
 const (
 	pieceBytes = 32 << 10
 	maxQueued  = 4 * pieceBytes

@@ -82,7 +82,7 @@ func (e *Engine) abandon(c *call, why error) {
 	case c.kind == callUnlock:
 		r.call = nil // the release continues
 	case c.kind == callClose:
-		r.call = nil // the Close continues while the session has a tombstone
+		r.call = nil // the Close continues while e.ended remembers the session
 		if !e.ended.has(c.session) {
 			r.s.stopClosing()
 		}
@@ -96,8 +96,8 @@ func (e *Engine) abandon(c *call, why error) {
 	e.complete(c, Completion{Session: c.session, Err: why})
 }
 
-// abandonSent gives up a request such as an append, of which a copy may still be in flight. Repeating
-// it instead would fill the window while a full disk refuses it.
+// abandonSent stops retrying a request such as an append, of which a copy may still be in flight. If
+// such requests were retried while a full disk refuses them, they would fill the session's window.
 func (s *session) abandonSent(r *request) {
 	s.abandoned = max(s.abandoned, r.sequence)
 	if h := s.findHold(fenceOf(r.op)); h != nil {

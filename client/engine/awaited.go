@@ -14,7 +14,7 @@ type awaitedList struct {
 	head    int // the index of the first entry in use, which is never a gap
 	count   int // the number of requests
 
-	listed []uint64 // the latest result of sequences
+	listed []uint64 // the slice that the method sequences last returned
 }
 
 type awaitedEntry struct {
@@ -97,11 +97,11 @@ func (a *awaitedList) all() []*request {
 	return all
 }
 
-// watermark describes the awaited requests to the server, in the request with this sequence number.
-// The server keeps all results from the watermark on, and the listed ones below it. Each gap above
-// the watermark wastes a place in the window, and each listed number costs bytes. So it returns the
-// lowest watermark that leaves at most maxGaps gaps between the watermark and the request, and
-// is above floor.
+// watermark tells the server which results the client still needs, for the request with the given
+// sequence number. The server keeps all results from the watermark on, and the listed ones below it.
+// Each gap (a number that is no longer awaited) above the watermark wastes a place in the session's
+// window, and each listed number costs bytes. So this returns the lowest watermark that is above floor
+// and leaves at most maxGaps gaps between itself and the request.
 func (a *awaitedList) watermark(floor, sequence, maxGaps uint64) (watermark uint64, listed []uint64) {
 	list := a.list()
 	first, last := list[0].sequence, list[len(list)-1].sequence
@@ -119,8 +119,8 @@ func (a *awaitedList) watermark(floor, sequence, maxGaps uint64) (watermark uint
 	return list[from].sequence, a.sequences(list[:from])
 }
 
-// sequences returns the numbers of some entries, which nobody may modify. Beside long waits, every
-// request lists the same ones, so they share a slice.
+// sequences returns the sequence numbers of some entries, in a slice that must not be modified. While
+// acquires wait for a long time, every new request lists the same numbers, so the slice is reused.
 func (a *awaitedList) sequences(entries []awaitedEntry) []uint64 {
 	if len(entries) == 0 {
 		return nil

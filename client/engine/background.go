@@ -4,11 +4,12 @@ import (
 	"time"
 )
 
-// A background release is an Unlock that is abandoned at once. Its request waits a moment, so that it
-// shares a frame, and so a round trip and a sync, with the caller's next request. It stops waiting
-// when any call begins, when anything else is sent, and when the lock turns out to be contended.
+// A background release is an Unlock whose caller does not wait for the answer. Its request is delayed
+// briefly, so that it shares a frame, and so a round trip and an fsync, with the caller's next request.
+// The delay ends when any call begins, when anything else is sent, and when the lock turns out to be
+// contended.
 
-// maxReleaseDelay bounds that wait. It is half of the promised millisecond, because timers fire late.
+// maxReleaseDelay bounds that delay. The API promises a millisecond, but timers fire late.
 const maxReleaseDelay = 500 * time.Microsecond
 
 // releaseDelay is the delay that all unsent background releases share.
@@ -19,8 +20,9 @@ type releaseDelay struct {
 
 func (d *releaseDelay) expire(*Engine, time.Duration, *timer) { d.over = true }
 
-// Release is like Unlock, but nobody waits for the answer. The call ends at once, with ErrAbandoned if
-// there is a release to answer. Config.MaxCalls does not apply, since no caller could repeat the call.
+// Release is like Unlock, but nobody waits for the answer. The call ends at once, with ErrAbandoned if a
+// release request is still unanswered. Config.MaxCalls does not apply, since no caller could repeat the
+// call.
 func (e *Engine) Release(now time.Duration, session uint64, name string, token uint64) Call {
 	c := &call{kind: callUnlock, session: session, started: e.advance(now)}
 	e.calls.add(c)

@@ -24,10 +24,10 @@ const (
 type call struct {
 	id          Call
 	kind        callKind
-	reentrant   bool   // see Engine.Reenter
+	reentrant   bool   // it joins the session's hold if there is one
 	staysLocal  bool   // it is not sent with Acquire.behind_own again
 	hasGrace    bool   // its deadline is the end of Config.WaitGrace
-	setsAside   bool   // see lockExtras.setAside
+	setsAside   bool   // it keeps unused grants while it tries other slots (pool.go)
 	blockedBy   uint16 // the index in Acquire.also of the lock that last kept it waiting
 	session     uint64
 	refusedFor  uint64 // the token of the session's hold for which the server last refused it, or 0
@@ -169,7 +169,7 @@ func (e *Engine) Do(now, deadline time.Duration, session uint64, op Op) Call {
 	case nil, *dlmv1.Request_Open, *dlmv1.Request_Attach, *dlmv1.Request_Cancel:
 		return e.invalid(c, fmt.Sprintf("%T cannot be sent as a call", o))
 	case *dlmv1.Request_Renew:
-		// The engine could not tell which limit the server applies (see pendingLimit).
+		// The engine does not know the hold's original limit, which the server would apply again.
 		h := s.holds[o.Renew.GetToken()]
 		if o.Renew.GetHoldLimitNanos() == 0 && h != nil && !h.limitKnown {
 			return e.invalid(c, "a hold that was taken over must be renewed with an explicit hold limit")

@@ -2,7 +2,8 @@ package engine
 
 import "time"
 
-// Config configures an engine. Fields that are 0 get their defaults.
+// Config configures an engine. Fields that are 0 get their defaults. "Simulated from" gives the range of
+// values that the simulator tests.
 type Config struct {
 	// Servers is the number of servers, which are numbered from 0. Default 1.
 	Servers int
@@ -10,8 +11,9 @@ type Config struct {
 	Names []string
 	// ListedOnly ignores the addresses that the cluster advertises.
 	ListedOnly bool
-	// EarlierCredentials is how many versions of the credentials a previous process has handed over.
-	// They are numbered from 0, the likeliest first, and the client's own first version follows them.
+	// EarlierCredentials is the number of access tokens that a previous process has handed over. The
+	// engine knows each by a version number. They are numbered from 0, starting with the one that a
+	// session most likely remembers, and the client's own first access token has the next number.
 	EarlierCredentials int
 	// AttemptTimeout is how long a dial, a request or a read may stay unanswered before another
 	// attempt is made. A connection is reported as silent after 1.5 times as long, but not before

@@ -16,9 +16,9 @@ import (
 //  1. The limit falls when the server refuses a request as overloaded, or when the mean response
 //     time of a round is too long.
 //  2. It grows while answers are timely and requests are being throttled.
-//  3. A slow disk or a long path also delays answers, and throttling does not help there. A light
-//     load shares one disk write and causes no queue, so its response time is the baseline. Only a
-//     refusal lowers the limit below a light load.
+//  3. A slow disk or a long path also delays answers, and throttling does not help there. A few
+//     requests in flight (see lightLoad) fit into one disk write on the server and cause no queue, so
+//     their response time is the baseline. Only a refusal lowers the limit below that number.
 //
 // Keep-alives, renewals, releases and attaches are never throttled, and opens have a limit of their
 // own (openLimit). All sessions of an engine share one limit, because they share the server's queues.
@@ -65,7 +65,7 @@ func (r *request) limited() bool {
 
 // start launches a call's request, or throttles it.
 func (e *Engine) start(r *request) {
-	r.passWaiters() // requests that wait for the window count as in flight
+	r.passWaiters() // first: requests that wait for the session's window count as in flight
 	if !r.limited() || e.congestion.hasRoom() {
 		e.launch(r)
 		return

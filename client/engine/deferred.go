@@ -43,7 +43,7 @@ func (l *lock) deferred() []deferred {
 	return l.extras.deferred
 }
 
-// removeDeferred forgets a Change call that has ended before its turn.
+// removeDeferred forgets a Change call that has ended while it was deferred.
 func (s *session) removeDeferred(c *call) {
 	l := s.locks[c.acquire.GetLock()]
 	if l != nil && l.extras != nil {

@@ -1,6 +1,8 @@
 package engine
 
-// changeDrift applies the drift bound of a hello, also to the running leases.
+// changeDrift applies a new drift bound from a server's hello, and recomputes the running leases with
+// it. The drift bound is how much faster than the local clock cluster time may run, in parts per
+// million.
 func (e *Engine) changeDrift(ppm uint64) {
 	if ppm == e.driftPPM {
 		return
@@ -8,7 +10,9 @@ func (e *Engine) changeDrift(ppm uint64) {
 	rise := ppm - min(ppm, e.driftPPM)
 	e.driftPPM = ppm
 	e.leaseCorrections++
-	// On a slow clock the best sample may be hours old, and the rise would apply to all that time.
+	// Leases count from the best clock sample (lease.go). On a slow local clock that sample may be hours
+	// old, and a higher bound would shorten the leases in proportion to its age. The latest sample may
+	// then be the better one.
 	if e.lastSample.betterThan(e.sample, ppm) {
 		e.sample = e.lastSample
 	}

@@ -17,8 +17,8 @@ type earlyLosses struct {
 	evicted uint64
 }
 
-// maxEarlyLosses bounds the early losses that are kept for each acquisition. At most one of them
-// concerns its grant; the rest are old notices.
+// maxEarlyLosses bounds the early losses that are kept for each acquisition (see lock.go). At most one
+// of them concerns that acquisition's grant; the rest are old notices.
 const maxEarlyLosses = 16
 
 func (e earlyLosses) search(token uint64) (index int, found bool) {
@@ -56,7 +56,8 @@ func (l *lock) addEarlyLoss(loss *dlmv1.Loss) {
 	}
 }
 
-// rejectLateGrant precedes the release of a token that is not known as a hold.
+// rejectLateGrant must be called before releasing a token that is not known as a hold. It records the
+// token as lost, so that its grant does not become a hold if it still arrives.
 func (l *lock) rejectLateGrant(token uint64) {
 	if l.awaitsGrant() {
 		l.addEarlyLoss(&dlmv1.Loss{

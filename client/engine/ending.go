@@ -18,7 +18,7 @@ type endingFacts struct {
 	minimum, keepUntil time.Duration // the minimum hold time, and its end
 
 	outcomes []outcome  // at most one for each caller that has not unlocked the hold, oldest first
-	departed departures // callers that have unlocked the hold while others kept it
+	departed departures // callers that have unlocked a reentrant hold while others kept it
 
 	lost       dlmv1.Ending_Kind // why the engine has reported a loss; KIND_FINISHED if it has not
 	early      bool              // the hold ended locally before keepUntil

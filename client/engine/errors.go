@@ -87,7 +87,7 @@ type Error struct {
 	// be modified.
 	Answer *dlmv1.Answer
 
-	limit uint64 // of the answer or the read
+	limit uint64 // the answer's limit field; with REASON_DENIED, nonzero means an expired access token
 }
 
 func (e *Error) Error() string {

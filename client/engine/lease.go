@@ -17,7 +17,7 @@ import (
 // sent is the time of the first attempt, because the answer to a retry may carry its stamp. A sample
 // is valid for every deadline D of the cluster, whichever session it came from.
 //
-// Only a successful answer yields one. A failure may have the stamp of an earlier entry.
+// Only a successful answer yields a sample. A failure may have the stamp of an earlier entry.
 type clockSample struct {
 	sent  time.Duration
 	stamp uint64 // 0 if there is no sample yet

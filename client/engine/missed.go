@@ -6,11 +6,11 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// When a hypervisor pauses a virtual machine, to migrate it or to copy its memory, the machine's
-// clocks often miss that time. Leases then seem to last longer than they do, and nothing on the
-// machine can detect it. Cluster time can:
+// When a hypervisor pauses a virtual machine, to migrate it or to copy its memory, the machine's clocks
+// often miss that time. Leases then seem to last longer than they do, and nothing on the machine can
+// detect it. Cluster time can reveal it:
 //
-//  1. The clock sample gives the earliest local time at which cluster time can reach a stamp.
+//  1. The clock sample (lease.go) gives the earliest local time at which cluster time can reach a stamp.
 //  2. If an answer with that stamp arrives earlier, the local clock has missed the difference.
 //  3. All leases are computed from the sample, so moving the sample back corrects them all.
 //
@@ -20,7 +20,8 @@ import (
 // rearmThreshold is the least missed time for which all timers are reset, unless one is nearly due.
 const rearmThreshold = 10 * time.Millisecond
 
-// checkClock corrects the clock sample if cluster time has reached stamp earlier than it allows.
+// checkClock corrects the clock sample if an answer's stamp is later than the sample allows at this
+// time.
 func (e *Engine) checkClock(now time.Duration, stamp uint64) {
 	e.latestStamp = max(e.latestStamp, stamp)
 	if e.sample.stamp == 0 {

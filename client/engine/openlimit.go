@@ -54,7 +54,8 @@ func (e *Engine) launchOpens() {
 	}
 }
 
-// limitOpens is called when a keyed request has been refused, and backs off.
+// limitOpens is called when the server has refused an open or an attach. If an open was refused for
+// overload, only one open may keep trying.
 func (e *Engine) limitOpens(r *request) {
 	overloaded := r.refusal.Reason == dlmv1.Reason_REASON_OVERLOADED
 	if !overloaded || !r.countedOpen || r.state != stateBackoff {

@@ -6,9 +6,10 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A session's requests may reach the log in any order. A shared acquire can therefore be refused
-// because of the session's own later request: an upgrade, or a second shared acquire. Its caller has
-// done nothing wrong, so the engine asks again when it is that caller's turn.
+// A session's requests may reach the log in any order. A shared acquire can therefore be refused because
+// of the session's own later request: an upgrade, or a second shared acquire. Its caller has done
+// nothing wrong, so the engine returns the call to the lock's local queue, and sends it again from
+// there.
 
 // markOvertakable marks the unanswered acquires of a lock, before another request for it begins.
 func (l *lock) markOvertakable() {

@@ -12,8 +12,8 @@ import (
 type pendingLimit struct {
 	request   *request // nil once it is abandoned
 	sent, end time.Duration
-	// Once it is abandoned, it cannot take effect after a request with this sequence number or a
-	// higher one (see session.watermark).
+	// closedBy is set when the Renew is abandoned. The Renew cannot take effect after a request with
+	// this sequence number or a higher one (see session.watermark).
 	closedBy uint64
 }
 

@@ -27,12 +27,12 @@ func predates(a *dlmv1.Answer, r *request) bool {
 	return isLogged(a) && a.GetReason() != dlmv1.Reason_REASON_DENIED && a.GetStamp() < r.notBefore
 }
 
-// progress is how far a session is known to have come.
+// progress is what the cluster has told a session so far, and must therefore still know.
 type progress struct {
-	sequence uint64 // the highest of a request that has succeeded
+	sequence uint64 // the highest sequence number of a request that has succeeded
 	token    uint64 // the highest that was granted
 	deadline uint64 // of the lease; set only in session.atReattach
-	index    uint64 // the highest of a request that has succeeded
+	index    uint64 // the highest log index of a request that has succeeded
 }
 
 // isForgottenIn reports whether the answer to a reattach contradicts what the session was told before

@@ -7,8 +7,9 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// limitCheck compares a session's hold limits with the cluster's after a reattach. A rollback may have
-// forgotten a Renew, and if another request has overtaken the reattach, nothing else shows that.
+// limitCheck compares a session's hold limits with the cluster's after a reattach. A cluster that has
+// restarted from older data (a rollback) may have forgotten a Renew. The checks in rollback.go miss that
+// if another request of the session was logged before the reattach.
 type limitCheck struct {
 	s     *session
 	known uint64   // a limit from after this log index may be newer than what the cluster lists
@@ -16,7 +17,7 @@ type limitCheck struct {
 	read  *request // for the next page, or nil
 }
 
-// checkLimits begins with the holds in the answer to a reattach.
+// checkLimits starts a limitCheck, with the holds in the answer to a reattach as its first page.
 func (s *session) checkLimits(a *dlmv1.Answer) {
 	s.limitCheck.stop()
 	s.limitCheck = limitCheck{s: s, known: s.atReattach.index}
@@ -29,14 +30,16 @@ func (c *limitCheck) stop() {
 	}
 }
 
-// onPage ignores a denial, which leads to another connection and so to another check.
+// onPage handles a further page of holds. It ignores a denial, which leads to another connection and so
+// to another check.
 func (c *limitCheck) onPage(a *dlmv1.ReadAnswer) {
 	if a.GetReason() == dlmv1.Reason_REASON_OK {
 		c.compare(a.GetIndex(), a.GetHolds(), a.GetMore())
 	}
 }
 
-// compare takes a page of holds in the order of their tokens. It reads on only for a renewed hold.
+// compare checks one page of the cluster's holds, which are in the order of their tokens. It reads the
+// next page only if a hold that has been renewed is still unchecked.
 func (c *limitCheck) compare(index uint64, page []*dlmv1.Hold, more bool) {
 	s, from := c.s, c.after
 	deadlines := make(map[uint64]uint64, len(page))
@@ -61,8 +64,8 @@ func (c *limitCheck) compare(index uint64, page []*dlmv1.Hold, more bool) {
 			c.readAfter(last)
 			return
 		case !h.changing():
-			// The hold has ended. If it was revoked, a renewal can still report that before the old
-			// lease is over.
+			// The cluster does not list the hold, so it has ended. If it was revoked, the answer to a
+			// keep-alive can still report that before the lease as of the reattach is over.
 			h.lowerDeadline(s.atReattach.deadline, index)
 		}
 	}
@@ -79,9 +82,10 @@ func (c *limitCheck) readAfter(last *dlmv1.Hold) {
 	e.makeReady(c.read)
 }
 
-// lowerDeadline takes the cluster's deadline as of a log index, if that is the earlier one.
+// lowerDeadline adopts the hold's deadline as the cluster has it at a log index, if that is earlier than
+// the known one.
 func (h *hold) lowerDeadline(deadline, index uint64) {
-	h.index = min(h.index, index-1) // so that the next Renew counts in a shorter log
+	h.index = min(h.index, index-1) // after a rollback, the next Renew's answer may have a lower index
 	before := h.deadline
 	h.updateDeadline(deadline, h.index)
 	if h.deadline != before {

@@ -105,11 +105,12 @@ func (e *Engine) sendClass(now time.Duration, f *frames, c class) {
 	e.ready[c] = list[:0]
 }
 
-// maxAttemptTimeouts limits how much longer than Config.AttemptTimeout a silent link gets.
+// maxAttemptTimeouts bounds the wait for an answer on a silent link, in multiples of
+// Config.AttemptTimeout.
 const maxAttemptTimeouts = 4
 
-// attemptTimeout returns how long to wait for an answer before a request is sent again. Copies help
-// if messages are lost, but they can keep a leader overloaded that is only late.
+// attemptTimeout returns how long to wait for an answer before a request is sent again. Resending helps
+// if messages are lost, but if the leader is only slow, the copies can keep it overloaded.
 func (e *Engine) attemptTimeout(now time.Duration, r *request) time.Duration {
 	usual := e.cfg.AttemptTimeout
 	switch {
@@ -119,8 +120,9 @@ func (e *Engine) attemptTimeout(now time.Duration, r *request) time.Duration {
 	default:
 		return min(max(usual, e.router.Silence(now)), maxAttemptTimeouts*usual)
 	}
-	// Every client renews, so a slow leader gets up to half of the remaining lease from the start. A
-	// crowded one gets more, because the copies of a whole fleet would double its work.
+	// Every client sends keep-alives, so a slow leader gets up to half of the remaining lease to answer
+	// even the first attempt. A leader with many clients gets more, because a copy from each of them
+	// would double its work.
 	left := r.s.leaseEnd() - now
 	patience := left / 2
 	if e.router.Crowded() {

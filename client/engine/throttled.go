@@ -4,9 +4,9 @@ import "slices"
 
 // throttleQueue holds requests that wait because the server is overloaded.
 //
-// Such a request has no sequence number, so abandoning it costs the server nothing. Among those with
-// a deadline the newest is sent first; oldest first, each would be answered just too late. They
-// alternate with the requests without a deadline, which are sent in order.
+// Such a request has no sequence number, so abandoning it costs the server nothing. Among those with a
+// deadline the newest is sent first. If the oldest went first, each would be answered just after its
+// deadline. They alternate with the requests without a deadline, which are sent in order.
 type throttleQueue struct {
 	// Oldest first. Requests that have ended since are still listed.
 	withoutDeadline []*request
@@ -15,7 +15,7 @@ type throttleQueue struct {
 	compactAt       int  // the number of entries at which ended requests are removed
 }
 
-// len includes the requests that have ended since.
+// len returns the number of entries, including requests that have ended while they waited.
 func (q *throttleQueue) len() int { return len(q.withoutDeadline) + len(q.withDeadline) }
 
 func (q *throttleQueue) add(r *request) {
@@ -32,7 +32,7 @@ func (q *throttleQueue) add(r *request) {
 	}
 }
 
-// next removes and returns the request whose turn it is. It may have ended.
+// next removes and returns the request to send next. It may have ended.
 func (q *throttleQueue) next() *request {
 	q.deadlineTurn = !q.deadlineTurn
 	if len(q.withDeadline) > 0 && (q.deadlineTurn || len(q.withoutDeadline) == 0) {

@@ -7,9 +7,10 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Unused precedes Refused if a leader has marked a connection's credentials as expired and used by no
-// session. cluster is that leader's cluster ID, in hexadecimal. The sessions end once every version that
-// they may remember has got the mark.
+// Unused reports that a leader has refused a connection's access token because it has expired and no
+// session uses it. Call it before Refused. cluster is that leader's cluster ID, in hexadecimal. Once
+// every token that the engine's sessions may have last used was refused in this way, those sessions no
+// longer exist on the server, and the engine ends them.
 func (e *Engine) Unused(now time.Duration, conn uint64, cluster string) {
 	e.advance(now)
 	if cluster != hex.EncodeToString(e.cluster) || !e.router.Unused(conn) {

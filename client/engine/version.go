@@ -13,8 +13,8 @@ import (
 // logged an entry, in a hello that follows the answers to that entry. So the first answer under an
 // old format makes the call start over, and only the second one fails it.
 //
-// A takeover is judged by the answer that names the current instance. So a refused takeover has
-// fenced nobody, and the session stays with its holder.
+// A takeover's first attempt only learns which instance it must replace, and the check uses that answer.
+// So a takeover that fails the check has fenced nobody, and the session stays with its current instance.
 
 // OldestVersion is the oldest Hello.batch_version with which the engine begins a session.
 const OldestVersion = 9
@@ -34,7 +34,8 @@ func (e *Engine) isFromOldCluster(r *request, a *dlmv1.Answer) bool {
 	return a.GetReason() == dlmv1.Reason_REASON_OK || a.GetReason() == dlmv1.Reason_REASON_INSTANCE_FENCED
 }
 
-// onOldCluster handles such an answer. It closes the session of an open.
+// onOldCluster handles an answer for which isFromOldCluster is true: it repeats the call once, and then
+// fails it. A session that an open has created is closed.
 func (e *Engine) onOldCluster(r *request, a *dlmv1.Answer) {
 	if !r.startedOver {
 		e.startOver(r, a, 0)

@@ -15,8 +15,8 @@ func (c *call) waitEnd(a *dlmv1.Acquire) time.Duration {
 	return c.started + time.Duration(min(a.GetWaitNanos(), farAway/2))
 }
 
-// limitWait moves the deadline of a call with a limited wait to the end of Config.WaitGrace, unless it
-// is earlier.
+// limitWait sets the deadline of a call with a wait timeout to Config.WaitGrace after that timeout,
+// unless the caller's deadline is earlier.
 func (c *call) limitWait(e *Engine, a *dlmv1.Acquire, deadline time.Duration) {
 	if a.WaitNanos == nil || e.cfg.WaitGrace <= 0 {
 		return
@@ -62,8 +62,9 @@ func (s *session) mayBeFreeInOutage(a *dlmv1.Acquire) bool {
 	return s.e.cfg.WaitGrace > 0 && !s.e.Linked() && !s.holdsAny(a)
 }
 
-// strandsTry reports whether a queued try would have to wait for the session's other callers. It has
-// waited for an answer, and meanwhile one of them has got the lock or a place in its queue.
+// strandsTry reports whether a try in the local queue must fail because it would have to wait for the
+// session's other callers. The try was queued only to await an answer, such as that of a release.
+// Meanwhile another caller has got the lock, or a place in the server's queue.
 func (s *session) strandsTry(l *lock, c *call) bool {
 	if !isTry(c.acquire) || s.canSend(l, c) || s.awaitsEndOfRefusingHold(c) {
 		return false

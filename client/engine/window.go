@@ -18,9 +18,9 @@ func (s *session) setWindow(a *dlmv1.Answer) {
 	}
 }
 
-// windowLimit returns how much of the window a class may fill. The reserves ensure that releases
-// never wait for acquires, and that keep-alives wait for neither. Nor do tries wait for other acquires,
-// which may stay queued for days.
+// windowLimit returns how much of the window a class of requests may fill. The rest is reserved, so that
+// releases never wait for acquires, and keep-alives wait for neither. Nor do tries wait for other
+// acquires, which may stay queued for days.
 func (s *session) windowLimit(c class) int {
 	// The last place is kept for the Close, since keep-alives that a full disk refuses may take all
 	// others.
@@ -43,7 +43,8 @@ func (s *session) hasRoom(c class) bool {
 	return s.awaited.count < limit && s.sequenceFits(limit)
 }
 
-// sequenceFits reports whether the next sequence number is at most limit ahead of the server.
+// sequenceFits reports whether the next sequence number is at most limit above the highest one that the
+// server is known to have logged.
 func (s *session) sequenceFits(limit int) bool { return s.next <= s.acked+uint64(limit) }
 
 // submit sends a request as soon as the window has room for it, in order within its class.
@@ -62,7 +63,8 @@ func (s *session) submit(r *request) {
 	s.probeWindow()
 }
 
-// passWaiters moves a try to its own class if the window has no room for ordinary requests.
+// passWaiters moves a try to classTry, which has a reserve, if the window has no room for ordinary
+// requests.
 func (r *request) passWaiters() {
 	if r.class == classOrdinary && r.kind == kindAcquire && isTry(r.op.GetAcquire()) && !r.s.hasRoom(r.class) {
 		r.class = classTry
@@ -133,8 +135,8 @@ func (s *session) remove(r *request) {
 // watermark tells the server which results to keep: those from the watermark on, and the listed
 // ones below it. Results that are no longer awaited may fill up to half of the free window.
 //
-// A request that was abandoned before r is never among those. So once r is logged, the server refuses
-// a late copy of it.
+// The watermark is always above a request that was abandoned before r got its number. So once r is
+// logged, the server refuses a late copy of the abandoned request.
 func (s *session) watermark(r *request) (watermark uint64, listed []uint64) {
 	free := max(0, s.window-s.awaited.count)
 	return s.awaited.watermark(r.floor, r.sequence, uint64(free/2))

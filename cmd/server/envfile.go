@@ -39,8 +39,8 @@ func leftover(value string) (what, clean string) {
 	return what, clean
 }
 
-// checkDataPath refuses a data directory whose name has such leftovers. It accepts one that already
-// exists under exactly that name, unless the intended directory exists too.
+// checkDataPath refuses a data directory whose name still contains such syntax (see leftover). It
+// accepts one that already exists under exactly that name, unless the intended directory exists too.
 func checkDataPath(path string) error {
 	what, clean := leftover(path)
 	if what == "" || exists(path) && !exists(clean) {
@@ -55,7 +55,8 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// checkVariable refuses leftovers in the variable of any other flag but --name, which is free text.
+// checkVariable refuses leftover syntax in a flag's variable, unless the value is an existing path. It
+// skips --data, which checkDataPath covers, and --name, which is free text.
 func checkVariable(flag, value string) error {
 	if flag == "peer-secret" {
 		if err := checkSecretPath(value); err != nil {
@@ -68,7 +69,8 @@ func checkVariable(flag, value string) error {
 	return nil
 }
 
-// checkVariableNames refuses a variable of ours that would be ignored because of what surrounds its name.
+// checkVariableNames refuses a DLM_SERVER_ variable that would be ignored because its name has invisible
+// characters or "export " around it.
 func checkVariableNames(env environment) error {
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		clean := strings.TrimFunc(strings.TrimPrefix(strings.TrimFunc(name, invisible), "export "), invisible)
@@ -80,7 +82,8 @@ func checkVariableNames(env environment) error {
 }
 
 // warnOfName reports leftovers in the server's name. Refusing them would stop a working server at its
-// upgrade, and removing them would change the name by which a replacement is recognized.
+// upgrade, and removing them would change the name by which the cluster recognizes a server that
+// replaces this one.
 func warnOfName(name string, logger *slog.Logger) {
 	if what, _ := leftover(name); what != "" {
 		logger.Warn("the server's name (--name, "+envName("name")+") seems to contain "+what+

@@ -28,7 +28,7 @@ func (s settings) group(o *grpcserver.Options) error {
 			return err
 		}
 	}
-	// A single server works with any address, and only gets a warning.
+	// A single server works with any --advertise address, so it only gets a warning at startup.
 	member := len(s.join) > 0 || s.peerSecret != ""
 	if err := checkAdvertise(s.advertise); err != nil && member {
 		return err
@@ -96,8 +96,9 @@ func checkAdvertise(address string) error {
 	return nil
 }
 
-// removed reports whether Serve has ended because an operator removed a member that had been ready.
-// With --rejoin, every other fence asks for a restart.
+// removed reports whether Serve has ended because an operator removed this member after it had become
+// ready. It is meant for --rejoin, under which every other cause of a fenced data directory also matches
+// ErrRestart.
 func removed(err error) bool {
 	return errors.Is(err, grpcserver.ErrFenced) && !errors.Is(err, grpcserver.ErrRestart)
 }

@@ -8,7 +8,8 @@ import (
 	"dlm/grpcserver"
 )
 
-// lingering says what a removed server does instead of exiting.
+// lingering holds --linger and --linger-for: whether a server that was removed from its cluster stays
+// idle instead of exiting, and for how long.
 type lingering struct {
 	enabled bool
 	limit   time.Duration // 0 means until it is stopped

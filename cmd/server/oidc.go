@@ -11,7 +11,8 @@ import (
 	"dlm/internal/jwttext"
 )
 
-// oidcFlags are the values of the --oidc flags. Each item but that of --oidc-audience is NAME=VALUE.
+// oidcFlags are the values of the --oidc flags. Their items have the form NAME=VALUE, where NAME is an
+// issuer's. Only --oidc-audience takes a plain value.
 type oidcFlags struct {
 	audiences, issuers, issuerAudiences, cas, tokenFiles []string
 }

@@ -6,7 +6,8 @@ import (
 	"dlm/grpcserver"
 )
 
-// operatorFlags choose the certificate that may operate a cluster without rules.
+// operatorFlags choose the client certificate that has the operate permission while the cluster has no
+// permission rules.
 type operatorFlags struct{ name, certificate string }
 
 func (o *operatorFlags) add(f *pflag.FlagSet) {
@@ -15,7 +16,8 @@ func (o *operatorFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&o.certificate, "operator-cert", "", "replace --operator by the name in this certificate `file`")
 }
 
-// apply does nothing without TLS, so that the flags can be set before it is turned on.
+// apply copies the flags to the TLS options. It does nothing without TLS, so that the flags can be set
+// before TLS is turned on.
 func (o operatorFlags) apply(t *grpcserver.TLS) {
 	if t != nil {
 		t.Operator, t.OperatorCert = o.name, o.certificate

@@ -13,8 +13,9 @@ import (
 	"dlm/wal/osfs"
 )
 
-// siteFile holds the --site of the first server that had one, and a newline. A restore and a
-// recovery make a new directory, which has no such file.
+// siteFile is the file in the data directory that records the site: a name for where the server runs,
+// such as a Kubernetes namespace. It holds the first --site that the directory was started with, and a
+// newline. A restore and a recovery make a new directory, which has no such file.
 const siteFile = osfs.SiteName
 
 // checkSite refuses a data directory that was copied from another site. The copy has the original

@@ -12,8 +12,9 @@ const MaxWaiting = 64
 // A Claim identifies one acquire of a partition, and then its hold.
 type Claim uint64
 
-// Claims tracks the claims that count towards a member's share. One that was dropped or has ended no
-// longer counts, even while its work is still stopping. The zero value has a share of 0.
+// Claims tracks the claims that count towards a fleet member's share, which is the number of partitions
+// that it should hold. A claim that was dropped or has ended no longer counts, even while its work is
+// still stopping. The zero value has a share of 0.
 type Claims struct {
 	share   int
 	waiting []Claim // oldest first

@@ -1,5 +1,6 @@
-// Package fleet makes the decisions of one member of a fleet, by the convention in docs/protocol.md. It
-// has no clock and does no I/O. Client.Divide reports events to it, and carries out its steps.
+// Package fleet makes the decisions of one member of a fleet: the callers of Client.Divide that share a
+// set of partitions, by the convention in docs/protocol.md. It has no clock and does no I/O.
+// Client.Divide reports events to it, and carries out its decisions.
 //
 // [Lookups] decides when to look the members up. [Share] turns the result into a number of partitions.
 // [Claims] decides which acquires to start or cancel, and which work to stop, to have that many.

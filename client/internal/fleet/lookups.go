@@ -3,10 +3,12 @@ package fleet
 import "time"
 
 const (
-	// LookupGap is the least time between the starts of two lookups, and between two answers of the
-	// watch. A burst of joins then costs each member a few lookups, and not one for each join.
+	// LookupGap is the least time between the starts of two lookups of the fleet's members, and between
+	// two answers of the watch that reports their changes. A burst of joins then costs each member a few
+	// lookups, and not one for each join.
 	LookupGap = 250 * time.Millisecond
-	// watchedInterval bounds the harm of a watch that hangs.
+	// watchedInterval is the time between lookups while the watch works. It bounds the harm of a watch
+	// that hangs.
 	watchedInterval = 5 * time.Second
 	// unwatchedInterval applies while the member has no working watch.
 	unwatchedInterval = time.Second
@@ -39,7 +41,7 @@ func (l *Lookups) Next() (at time.Duration, ok bool) {
 	case l.changed:
 		return l.began + LookupGap, true
 	case l.watching:
-		return l.ended + watchedInterval, true // from its end, so a slow cluster gets fewer
+		return l.ended + watchedInterval, true // counted from the lookup's end, so a slow cluster gets fewer
 	}
 	return l.ended + unwatchedInterval, true
 }

@@ -2,8 +2,9 @@ package fleet
 
 import dlmv1 "dlm/api/dlm/v1"
 
-// Share returns how many of n partitions are due to the member with the token own, or false if the
-// holders of the membership do not include it.
+// Share returns how many of n partitions a fleet member should hold. holders are the holders of the
+// fleet's members lock, and own is this member's token for that lock. isMember is false if own is not
+// among them.
 //
 // The oldest members get the remainder. So a join raises no other member's share, and a leave lowers
 // none, which is why a change moves no more partitions than it must.

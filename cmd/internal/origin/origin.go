@@ -17,8 +17,8 @@ var number string
 //go:embed commit
 var archived string
 
-// Version returns the version number, with the commit as build metadata if it is known:
-// 1.2.3+1a2b3c4. The argument is what `make` told the linker.
+// Version returns the version number, with the commit as build metadata if it is known: 1.2.3+1a2b3c4.
+// The argument is the commit that `make` passed to the linker, or "dev" or "unknown".
 func Version(linked string) string {
 	version := strings.TrimSpace(number)
 	source := commit(linked)
@@ -28,8 +28,9 @@ func Version(linked string) string {
 	return version + "+" + source
 }
 
-// commit is what `make` told the linker, if it knew. Otherwise it is the module's version or commit
-// as the go command recorded it, or the commit that the sources were archived from, or "".
+// commit returns linked, the value that `make` passed to the linker, unless that is a placeholder.
+// Otherwise it returns the module's version or commit as the go command recorded it, or the commit that
+// the sources were archived from, or "".
 func commit(linked string) string {
 	if linked != "dev" && linked != "unknown" {
 		return linked
@@ -44,7 +45,8 @@ func commit(linked string) string {
 	return ""
 }
 
-// recorded is "" if the go command knew nothing.
+// recorded returns the commit or else the module version from the build information, or "" if that has
+// neither.
 func recorded(info *debug.BuildInfo) string {
 	if info == nil {
 		return ""

@@ -7,17 +7,19 @@ import (
 	"dlm/client/engine/internal/jitter"
 )
 
-// A connection authenticates once, and the client's credentials may change. The router numbers their
-// versions. The server remembers which version a session used for its last request. That version keeps
-// working for the session even after it has expired, or while the server cannot verify a newer one. The
-// rules are:
+// A connection authenticates once, and the client's credentials (its access token) may change. The
+// router gives each version a number. A session on the server remembers the version of its last
+// request. That version keeps working for the session even after it has expired, or while the server
+// cannot verify a newer one. The rules are:
 //
 //  1. The link stays in use until the leader has accepted the newest version on another connection.
 //  2. The version of each link is kept until all sessions have been renewed with another.
-//  3. If a server refuses a dial of the search, it is dialed again at once with the next version.
-//  4. If the leader denies the link's version to a session, the link moves to another version.
-//     Sessions that need different versions thus take turns.
-//  5. A newest version that is Foreign does not replace the link until AdoptNewest.
+//  3. If a server refuses the credentials of a dial while the router searches for a link, it is dialed
+//     again at once with the next version.
+//  4. If the leader denies the link's version to a session, the link is replaced by one with another
+//     version. If sessions need different versions, the link thus alternates between them.
+//  5. If the newest version names another principal than a session has (Foreign), it does not replace
+//     the link until AdoptNewest is called.
 
 // maxAccepted bounds the versions that are kept.
 const maxAccepted = 8
@@ -39,9 +41,9 @@ type credentials struct {
 	newest   int
 	verdict  Verdict // the latest verdict on the newest version
 	accepted []int   // the versions that a session may remember, the likeliest first
-	unused   []int   // see Router.Unused
+	unused   []int   // the versions that the leader has refused as expired and used by no session
 
-	replacement schedule // of dials that are to replace the link
+	replacement schedule // when to dial a connection that replaces the link
 	hurried     bool     // the next such dial has been brought forward
 	backoff     jitter.Backoff
 }
@@ -50,7 +52,7 @@ type credentials struct {
 type offer struct {
 	version int
 	untried []int // the versions to dial with if this one is refused
-	hopeful bool  // some other version than these has not been rejected
+	hopeful bool  // a version outside version and untried may still be accepted
 }
 
 func without(versions []int, version int) []int {
@@ -60,6 +62,7 @@ func without(versions []int, version int) []int {
 // AcceptedCredentials returns the versions that a session may remember, the likeliest first.
 func (r *Router) AcceptedCredentials() []int { return slices.Clone(r.credentials.accepted) }
 
+// mayFallBack reports whether a session may exist that remembers an earlier version.
 func (r *Router) mayFallBack() bool { return r.host.HasSessions() || r.cfg.EarlierCredentials > 0 }
 
 // versions returns the versions that are worth a dial, the best first.
@@ -112,7 +115,7 @@ func (r *Router) AdoptNewest(now time.Duration) {
 	if r.host.HasSessions() {
 		return
 	}
-	// The next call must not open a session under the earlier name.
+	// The next call must not open a session under the earlier principal.
 	r.closeAll(func(c *conn) bool { return c.version != r.credentials.newest })
 	if r.state != Searching && !r.LinkHasNewest() {
 		r.unlink(now, ErrCredentials)
@@ -135,8 +138,9 @@ func (r *Router) PresentsNewest(id uint64) {
 	}
 }
 
-// Refused is Disconnected for a connection whose credentials may be the cause. It reports whether
-// the server has rejected every version.
+// Refused reports that a server has ended a connection, possibly because of its credentials. The router
+// dials again with the next version if there is one, and otherwise treats the connection as
+// disconnected. Refused returns whether the server has rejected every version.
 func (r *Router) Refused(now time.Duration, id uint64, verdict Verdict) (rejectedAll bool) {
 	c := r.find(id)
 	if c == nil {
@@ -166,7 +170,8 @@ func (r *Router) judge(version int, verdict Verdict) {
 	}
 }
 
-// Denied reports that a session does not remember the link's version, and cannot take it on.
+// Denied reports that the leader has refused a session's request, because the session remembers another
+// version than the link's and cannot switch to the link's.
 func (r *Router) Denied(now time.Duration, verdict Verdict) {
 	if r.state == Searching {
 		return
@@ -178,8 +183,9 @@ func (r *Router) Denied(now time.Duration, verdict Verdict) {
 	r.hurry(now)
 }
 
-// NeedsNewest reports that new work was refused because of its credentials. It returns whether a retry
-// can expect better credentials than the refused request had, which began at the given time.
+// NeedsNewest reports that a request, such as an open or an acquire, was refused because its credentials
+// have expired. It returns whether a retry can expect better credentials. began is when the refused
+// request was made.
 func (r *Router) NeedsNewest(now, began time.Duration) bool {
 	k := &r.credentials
 	switch {
@@ -194,7 +200,7 @@ func (r *Router) NeedsNewest(now, began time.Duration) bool {
 	return true
 }
 
-// hurry brings the link's replacement forward, so that several attempts fit before the deadline.
+// hurry brings the link's replacement forward, so that several attempts fit before Host.Deadline.
 func (r *Router) hurry(now time.Duration) {
 	k := &r.credentials
 	underWay := func(c *conn) bool { return c.pending() && !c.probe && !c.late }
@@ -214,7 +220,7 @@ func (r *Router) betterVersions() []int {
 	switch newest := r.credentials.newest; {
 	case r.state == Searching:
 	case r.link.denied && slices.Contains(r.credentials.accepted, newest):
-		return without(r.credentials.accepted, r.link.version) // this order gives each version its turn
+		return without(r.credentials.accepted, r.link.version) // denied versions go last, so each is tried
 	case r.link.denied:
 		return slices.Insert(without(r.credentials.accepted, r.link.version), 0, newest)
 	case r.link.version != newest && r.credentials.verdict != Foreign:

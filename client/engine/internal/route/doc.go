@@ -2,10 +2,11 @@
 // does no I/O: a Router takes network events and the time, and returns connections to open and close.
 //
 // A client wants one connection to each member. The one to the leader is the link. The others are
-// standby connections, on which a member sends a hello if it becomes the leader. So a failover needs
-// no new connection, and silence from a leader that nobody has replaced most likely means load. A new
-// connection would only add to that load. The router therefore keeps a silent link until a leader
-// has greeted it on another connection, and dials as late as the calls and the guarded work allow.
+// standby connections, on which a member sends a hello if it becomes the leader. So a failover needs no
+// new connection, and silence from a leader that nobody has replaced most likely means load. A new
+// connection would only add to that load. The router therefore keeps a silent link until a leader has
+// greeted it (sent a hello) on another connection. It dials as late as it can without endangering the
+// pending calls or the work that runs under a lock.
 //
 // # The states of a router
 //
@@ -32,8 +33,8 @@
 //     If the connection to the leader is established, this step comes later: the leader is probably
 //     only busy. It still comes in time for the host's deadline.
 //
-// Any frame ends a silence. If a renewal is still unanswered at the last moment for a search, the
-// silence counts from the last frame.
+// Any frame ends a silence. But if a renewal is still unanswered when there is only just enough time
+// left to search for another link, the link counts as silent since its last frame.
 //
 // Without a standby connection it dials the endpoints in turn. If no renewal is answered in time,
 // the engine ends the session by its own clock, before the server can grant its locks to another.

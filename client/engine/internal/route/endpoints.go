@@ -16,9 +16,9 @@ const (
 	lookupFresh = time.Second
 )
 
-// addressBook keeps one list of endpoints. A server is an address as somebody wrote it: the
-// application in Config.Names ("listed"), or the leader in a hello ("learned"). It has one endpoint
-// until the caller reports what its name resolves to, and then one for each of those addresses.
+// addressBook keeps one list of endpoints. A server is an unresolved address, either from Config.Names
+// ("listed") or from the leader's hello ("learned"). Its number is its index in names. It has one
+// endpoint until the caller reports what its name resolves to, and then one for each of those addresses.
 //
 // A learned address may lead nowhere from here, or to another cluster that uses the same addresses. So
 // the router never waits for it, and uses it only if it leads to the cluster that is already known.
@@ -39,7 +39,7 @@ type endpoint struct {
 	cluster []byte // the cluster ID that it has shown since the last link failed
 	met     bool   // it has answered at some time
 	failed  bool   // its last attempt failed, or is late
-	useless bool   // a probe has shown that it adds nothing to the present connections
+	useless bool   // a probe (see Dial.Probe) led to a member that is already connected
 
 	check     schedule      // when to probe it
 	turn      uint64        // the ID of its last connection in the current search; 0 = none
@@ -49,13 +49,14 @@ type endpoint struct {
 
 func (p *endpoint) place() Place { return Place{p.server, p.address} }
 
-// Servers returns how many server numbers are in use.
+// Servers returns the number of listed and learned servers.
 func (b *addressBook) Servers() int { return len(b.names) }
 
-// Address returns a server's address, as in Dial.
+// Address returns the unresolved address of the server with the given number.
 func (b *addressBook) Address(server int) string { return b.names[server] }
 
-// list starts with a random server, so that clients with the same list spread over it.
+// list creates the endpoints of the listed servers. It starts with a random one, so that clients with
+// the same list spread over the servers.
 func (b *addressBook) list(cfg Config, rng jitter.Rand) {
 	b.names, b.listed = make([]string, cfg.Servers), cfg.Servers
 	copy(b.names, cfg.Names)
@@ -131,8 +132,9 @@ func (b *addressBook) learn(members []string) {
 	}
 }
 
-// number returns the server number of a learned address. Those of former members are reused only
-// when they run out, because an event that has not been delivered may mention one.
+// number returns the index in names of a learned address, and adds the address if it is new. The indexes
+// of former members are reused only when names is full, because an event that has not been delivered may
+// mention one.
 func (b *addressBook) number(address string) int {
 	learned := b.names[b.listed:]
 	i := slices.Index(learned, address)
@@ -147,8 +149,8 @@ func (b *addressBook) number(address string) int {
 	return b.listed + i
 }
 
-// resolve gives the name in a Dial one endpoint for each of its addresses. With survey, the new
-// ones are dialed at once.
+// resolve gives the name in a Dial one endpoint for each of its addresses. If survey is set, the new
+// endpoints are dialed at once, to check their cluster ID.
 func (b *addressBook) resolve(now time.Duration, d Dial, addresses []string, survey bool) {
 	ofName := func(p *endpoint) bool { return p.server == d.Server && b.names[p.server] == d.Address }
 	if len(addresses) == 0 || !slices.ContainsFunc(b.endpoints, ofName) {

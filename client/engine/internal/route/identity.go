@@ -9,9 +9,9 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// Two clusters would each grant the same lock, so every listed endpoint has to show the same cluster
-// ID. Before the router trusts a new ID, it asks them all and waits briefly. Later it asks again
-// those that have not answered since the last link failed.
+// Two clusters would each grant the same lock, so every listed endpoint (one from Config.Names) has to
+// show the same cluster ID in its hello. Before the router trusts a new ID, it dials them all and waits
+// briefly. Later it dials again those that have not answered since the last link failed.
 
 // The router waits for the answers for 1/probeShare of the attempt timeout.
 const probeShare = 10
@@ -67,7 +67,7 @@ func (r *Router) survey(now time.Duration) {
 
 func (r *Router) isUnchecked(p *endpoint) bool { return r.isListed(p) && p.cluster == nil }
 
-// awaitsProbes reports whether a new cluster ID is not trusted yet.
+// awaitsProbes reports whether the router still waits for other endpoints to confirm a new cluster ID.
 func (r *Router) awaitsProbes(now time.Duration) bool {
 	open := slices.ContainsFunc(r.endpoints, func(p *endpoint) bool { return r.isUnchecked(p) && !p.failed })
 	return open && !r.reached(now, r.identity.waitUntil)

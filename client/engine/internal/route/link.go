@@ -17,8 +17,8 @@ const (
 	// lazyAnswer is how long a healthy server may stay silent: it holds keep-alives back for 100 ms
 	// to batch them, and then has to write them.
 	lazyAnswer = 300 * time.Millisecond
-	// maxFutile bounds how often the wait before a switch of routes doubles after switches that did not
-	// help.
+	// maxFutile bounds how often switchAt doubles its wait after switches to a new link that brought no
+	// answer.
 	maxFutile = 2
 )
 
@@ -27,7 +27,7 @@ const (
 type link struct {
 	*conn
 	since       time.Duration
-	silentSince time.Duration // the first send after the last received frame, or see renewalIsOverdue; else Never
+	silentSince time.Duration // the first send since the last received frame, or Never; watchLink may backdate it
 	heardAt     time.Duration // the last received frame
 	answered    bool          // it has carried more than hellos
 	denied      bool          // a session could not use its credentials
@@ -62,7 +62,8 @@ func (r *Router) Timed(now, sent time.Duration) {
 func (r *Router) Silence(now time.Duration) time.Duration { return now - min(r.link.silentSince, now) }
 
 // SlowAnswer returns how long an answer may take because the leader is busy, rather than because a
-// message was lost. There is no limit for the first one: a new leader has all its clients to answer.
+// message was lost. There is no limit for a link's first answer: a new leader has all its clients to
+// answer.
 func (r *Router) SlowAnswer() time.Duration {
 	if !r.link.answered {
 		return Never
@@ -136,7 +137,7 @@ func (r *Router) renewalIsOverdue(now time.Duration) bool {
 }
 
 // isSuspect reports whether the link has been silent for twice the usual response time, or for a third
-// of the time to the deadline. A single server gets more time, because a new connection helps only if
+// of the time to Host.Deadline. A single server gets more time, because a new connection helps only if
 // the old one is broken.
 func (r *Router) isSuspect(now time.Duration) bool {
 	since := r.link.silentSince
@@ -158,7 +159,8 @@ func (r *Router) patience() time.Duration {
 	return max(r.cfg.AttemptTimeout*3/2, lazyAnswer, 2*r.latency.slowest)
 }
 
-// choose makes a greeted connection the link, as soon as it may.
+// choose makes a greeted connection (one on which a leader has sent its hello) the link, as soon as it
+// may.
 func (r *Router) choose(now time.Duration) {
 	for c := r.bestGreeted(); c != nil && !r.awaitsProbes(now); c = r.bestGreeted() {
 		if r.letsOthersGoFirst(now, c) {
@@ -182,14 +184,14 @@ func (r *Router) choose(now time.Duration) {
 }
 
 // crowdedLeasePercent is how much of its lease an idle client has left when it switches to a new leader
-// with many clients. Leases are at 67% or more when a leader fails. The time down to this percentage is
-// for the new leader to greet all clients, which renewals would delay. The rest is for its backlog of
-// renewals.
+// with many clients. At least 67% of a lease is left when a leader fails. While it runs down to this
+// percentage, the new leader can greet all clients without being delayed by renewals. The rest of the
+// lease gives that leader time for its backlog of renewals.
 const crowdedLeasePercent = 40
 
 // letsOthersGoFirst reports whether a client that only renews still waits before it uses a new leader.
-// That leader has greeted a whole fleet at once. If every client waits for the same point of its
-// lease, their renewals arrive in the order in which their leases would expire.
+// That leader has just greeted a large number of clients at once. If every client waits for the same
+// point of its lease, their renewals arrive in the order in which their leases would expire.
 func (r *Router) letsOthersGoFirst(now time.Duration, c *conn) bool {
 	if !c.stoodBy || !c.hello.GetCrowded() {
 		return false

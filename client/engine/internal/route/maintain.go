@@ -7,14 +7,15 @@ import (
 	"dlm/client/engine/internal/jitter"
 )
 
-// While the link works, the router probes every endpoint whose role or cluster ID it does not know. One
-// mechanism thus opens standby connections, checks cluster IDs and finds the direct route.
+// While the link works, the router probes every endpoint whose role or cluster ID it does not know: it
+// dials it, and asks a follower to answer itself instead of forwarding. One mechanism thus opens standby
+// connections, checks cluster IDs and finds the direct route to the leader.
 
 const (
 	// detourTime is how long a link through a follower is used before the leader is dialed directly.
 	// Most short-lived clients are done by then.
 	detourTime = time.Second
-	// shortLife is how many round trips such a client needs to connect, lock, unlock and leave.
+	// shortLife is how many round trips a short-lived client needs to connect, lock, unlock and leave.
 	shortLife = 16
 	// The longest pause between two probes of an endpoint is maxPause times Config.BackoffMax.
 	maxPause = 15
@@ -39,7 +40,7 @@ func (r *Router) isDue(now time.Duration, s *schedule) bool {
 	return !s.planned
 }
 
-// maintain makes the dials that are not part of a search.
+// maintain makes the dials that are not part of the search for a link (search.go).
 func (r *Router) maintain(now time.Duration) {
 	r.closeAll(func(c *conn) bool { return c.phase == standby && !slices.Contains(r.endpoints, c.to) })
 	for _, p := range r.endpoints {
@@ -70,8 +71,8 @@ func (r *Router) wantsProbe(p *endpoint) bool {
 	return r.rank(p) >= 0 && !connected
 }
 
-// postponeMaintenance is called after a change of link. Clients that have all just moved already load
-// the new leader enough.
+// postponeMaintenance lengthens the pause before the next probes after a change of link. All clients
+// have probably just moved to the new leader, which is enough load for it.
 func (r *Router) postponeMaintenance() {
 	for _, p := range r.endpoints {
 		p.check.pause = maxPause * r.cfg.BackoffMax
@@ -98,8 +99,9 @@ func (r *Router) takeMembers(now time.Duration) {
 	}
 }
 
-// detourEnd returns when to dial the leader directly. A new, distant client does not wait: it would
-// still be running after the wait, and each request through the follower costs it an extra round trip.
+// detourEnd returns when a client that is linked through a follower dials the leader directly. It
+// usually waits for detourTime. A new client with long round trips does not: it would still be running
+// after the wait, and each request through the follower costs it an extra round trip.
 func (r *Router) detourEnd(now time.Duration) time.Duration {
 	l, wait := &r.link, r.jittered(detourTime)
 	isNew := r.search.former == nil && l.since == now && !l.stoodBy

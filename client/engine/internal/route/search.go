@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// A search dials the endpoints in turn, one at a time. Earlier attempts stay open, because a
-// follower holds a connection until there is a leader, and because a slow route is better than none.
-// timing.go decides when each dial may be made.
+// A search looks for a new link. It dials the endpoints one after the other, and each such dial is that
+// endpoint's turn. Earlier attempts stay open, because a follower holds a connection until there is a
+// leader, and because a slow route is better than none. timing.go decides when each dial may be made.
 
 // drawSteps is the resolution of search.draw.
 const drawSteps = 1 << 10
@@ -34,8 +34,9 @@ func (r *Router) beginSearch(now time.Duration) {
 		p.check.planned = false
 	}
 
-	// Without a standby, a member that has failed goes last. Any other address keeps its place,
-	// because it may lead to another member next time.
+	// Without a standby connection, the member whose link has failed is dialed last. An address that is
+	// not a member's, such as a load balancer's, keeps its place in the order, because it may lead to
+	// another member next time.
 	isMember := r.rank(former) >= 0 || len(r.members) == 0
 	if isMember && !r.hasStandby() {
 		former.turn, r.search.turns = max(former.turn, r.link.id), true
@@ -67,7 +68,7 @@ func (r *Router) attemptFailed(now time.Duration, c *conn) {
 // endSearch closes the connections that would only duplicate the link. Probes go on.
 func (r *Router) endSearch() {
 	r.closeAll(func(c *conn) bool {
-		if c.phase == greeted { // a newer leader may be waiting for its turn; see letsOthersGoFirst
+		if c.phase == greeted { // the switch to a newer leader may only be delayed; see letsOthersGoFirst
 			return c.hello.GetTerm() <= r.link.hello.GetTerm()
 		}
 		return c.pending() && (!c.probe || c.to == r.link.to)
@@ -105,8 +106,9 @@ func (r *Router) continueSearch(now time.Duration) {
 	}
 }
 
-// onlyProbes reports whether a follower at the endpoint is to stand by instead of forwarding. A
-// forwarded connection costs the leader a handshake, and the later move to a direct one another.
+// onlyProbes reports whether a dial of the endpoint should be a probe, which a follower answers itself
+// instead of forwarding it. A forwarded connection costs the leader a handshake, and the later move to a
+// direct connection costs it another.
 func (r *Router) onlyProbes(p *endpoint) bool {
 	if p.useless || r.standsByAt(p) {
 		return false // there is nothing more to learn from a probe

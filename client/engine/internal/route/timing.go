@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// This file decides when a search dials. A slow leader must not cause new connections, and a broken
-// route must not cost a lease, but a client cannot tell the two apart. So it waits as long as it can:
+// This file decides when the search for a new link dials. A slow leader must not cause new connections,
+// and a broken route must not cost a lease, but a client cannot tell the two apart. So it waits as long
+// as it can:
 //
 //	search begins          leader   followers        latestDial            Host.Deadline
 //	 |-----------------------|---------|-----------------|---- one attempt at ----|
@@ -20,19 +21,21 @@ import (
 //     be at fault, which is rare. So the dials that the leader would have to serve come later.
 //  4. A queued connection is given time before another one joins the same queue.
 //
-// A client is idle if it only renews its sessions. Otherwise somebody waits for it.
+// A client is idle if it only renews its sessions, and so has no call or release that somebody waits
+// for. A connection is queued from when it is established until its server's first hello.
 
 const (
 	// minGap keeps clients from dialing every member during a quick election.
 	minGap = 100 * time.Millisecond
 	// reconnectJitter spreads the first dials of clients whose links end together.
 	reconnectJitter = 5 * time.Millisecond
-	// renewalReserve and renewalTrips are enough for a renewal through a follower.
+	// renewalReserve plus renewalTrips round trips is enough time for a renewal through a follower.
 	renewalReserve = 500 * time.Millisecond
 	renewalTrips   = 1
-	// connectTrips is enough for TCP and TLS to a follower and from there to the leader, and a hello.
+	// connectTrips is enough round trips for TCP and TLS to a follower and from there to the leader, and
+	// for a hello.
 	connectTrips = 4
-	// queuePatience is for how many attempt timeouts a queued connection is waited for at first.
+	// queuePatience is the initial wait for a queued connection, in attempt timeouts.
 	queuePatience = 4
 )
 
@@ -116,8 +119,9 @@ func (r *Router) afterSilence(p *endpoint, d demand) time.Duration {
 	return r.callsWaitUntil(d)
 }
 
-// callsWaitUntil returns how long a call trusts the route to the leader: for half an attempt
-// timeout, or for four times the slowest recent answer, but for no more than a third of its time.
+// callsWaitUntil returns until when a client with calls trusts the route to the leader: for half an
+// attempt timeout, or for four times the slowest recent answer. The wait is at most a third of the time
+// to the deadline, unless the link is still open and answers have been slow.
 func (r *Router) callsWaitUntil(d demand) time.Duration {
 	since, slow := r.search.began, 4*r.latency.slowest
 	if r.state == Searching {
@@ -154,15 +158,16 @@ func (r *Router) slowestFollower() (took time.Duration) {
 	return took
 }
 
-// afterQueueTime returns how long to wait for the queued connections.
+// afterQueueTime returns until when to wait for the queued connections.
 func (r *Router) afterQueueTime(d demand) time.Duration {
 	since := max(r.search.joinedQueue, r.search.began)
 	wait := r.queueTime(since, r.cfg.AttemptTimeout, d.deadline)
 	return since + r.between(wait, wait*5/4)
 }
 
-// queueTime grows with the time that the search has already spent in a queue, so a longer overload
-// causes fewer dials, not more. A near deadline shortens it, down to least.
+// queueTime returns how long to wait for a queued connection. That grows with the time that the search
+// has already spent in a queue, so a longer overload causes fewer dials, not more. A near deadline
+// shortens it, but not below the argument least.
 func (r *Router) queueTime(at, least, deadline time.Duration) time.Duration {
 	timeout := r.cfg.AttemptTimeout
 	wait := min(max(2*r.waited(at), queuePatience*timeout), attemptLife*timeout)
@@ -198,8 +203,8 @@ func (r *Router) restWhileQueued(now time.Duration, p *endpoint) time.Duration {
 	return min(least+r.waited(now), r.queueTime(now, least, deadline))
 }
 
-// restAfterFailure backs off. With a standby connection the member is probably down, and the others
-// can do without it.
+// restAfterFailure returns how long an endpoint rests after a failed attempt. The rest is longer if
+// there is a standby connection: the member is probably down, and the others can do without it.
 func (r *Router) restAfterFailure(p *endpoint) time.Duration {
 	if r.hasStandby() {
 		return r.backOff(p) + r.cfg.BackoffMax
@@ -223,6 +228,7 @@ func (r *Router) between(least, most time.Duration) time.Duration {
 	return least + (most-least)/drawSteps*time.Duration(r.search.draw)
 }
 
+// gap returns the least time between two dials (rule 1).
 func (r *Router) gap() time.Duration { return max(minGap, r.roundTrip()) }
 
 // roundTrip estimates the network's share of the response time. The rest is load, which must not

@@ -2,9 +2,10 @@ package route
 
 import "slices"
 
-// Unused reports that the leader has refused a connection's version as expired and used by no session.
-// It returns whether that is now true of every version that a session may remember. A session takes on
-// a version only through a link, so the reports since the latest link count.
+// Unused reports that the leader has refused a connection's version of the credentials, because it has
+// expired and no session uses it. It returns whether that is now true of every version that one of this
+// client's sessions may remember (see credentials.go). A session changes its version only through a
+// link, so all such refusals since the latest link still hold.
 func (r *Router) Unused(id uint64) (all bool) {
 	k, c := &r.credentials, r.find(id)
 	if c == nil || r.state != Searching { // a link gets the answers of the sessions themselves
