@@ -41,8 +41,8 @@ func (a *Admin) knowsHost(r *http.Request) bool {
 	})
 }
 
-// forScrapers refuses other machines with Options.LocalMetrics, and unknown host names on loopback. At
-// other addresses, scrapers use any name.
+// forScrapers guards the metrics. It refuses other machines if Options.LocalMetrics is set. It refuses
+// an unknown host name only on a loopback address, because elsewhere a scraper may use any name.
 func (a *Admin) forScrapers(page http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch c := adminConnOf(r); {

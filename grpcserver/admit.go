@@ -21,8 +21,8 @@ import (
 
 // A recovery may take minutes. Meanwhile a supervisor needs to see that the server is alive but not yet
 // serving, so the server accepts connections from the start. It answers health checks at once. Other
-// calls wait for as long as a short recovery takes, and then fail with the reason. This also frees the
-// calls of clients that have given up.
+// calls wait for as long as a short recovery takes, and then fail with the reason. The time limit also
+// keeps the calls of clients that have given up from piling up.
 
 // admitPatience is how long a call waits for the recovery. It is shorter than the clients' timeout for
 // the first message of a stream.
@@ -114,7 +114,7 @@ func (s *Server) leadsAlone() error {
 		return nil
 	}
 	select {
-	case <-s.stop: // the node closes them, after the clients have had time to move to the successor
+	case <-s.stop: // the node closes the connections, after the clients have had time to move to the successor
 	default:
 		s.closeClients()
 	}
@@ -134,7 +134,7 @@ func ours(method string) bool { return strings.HasPrefix(method, "/"+dlmPackage)
 
 func aboutHealth(method string) bool { return strings.HasPrefix(method, "/grpc.health.v1.Health/") }
 
-// refusal returns why a call is refused, or nil. Health checks never are.
+// refusal returns why a call is refused, or nil. A health check is never refused.
 func refusal(ctx context.Context, method string) error {
 	if aboutHealth(method) {
 		return nil
@@ -145,11 +145,13 @@ func refusal(ctx context.Context, method string) error {
 // dlmPackage is the prefix of the names of dlm's gRPC services.
 var dlmPackage = string(dlmv1.File_dlm_v1_dlm_proto.Package()) + "."
 
+// admitCall is the interceptor of unary gRPC calls. It authenticates a call and waits for the server to
+// be ready. To a health check that reports NOT_SERVING, it adds the reason.
 func (s *Server) admitCall(ctx context.Context, r any, info *grpc.UnaryServerInfo, call grpc.UnaryHandler) (any, error) {
 	bootstraps := info.FullMethod == dlmv1grpc.Group_Found_FullMethodName
 	if why := refusal(ctx, info.FullMethod); why != nil {
 		if bootstraps && status.Code(why) == codes.Unavailable && s.starter.Phase() == admission.Running {
-			return nil, errHasCluster // a member knows that without a leader
+			return nil, errHasCluster // a member knows that it has a cluster, even without a leader
 		}
 		return nil, why
 	}
@@ -169,6 +171,8 @@ func (s *Server) admitCall(ctx context.Context, r any, info *grpc.UnaryServerInf
 	return answer, err
 }
 
+// admitStream is the interceptor of gRPC streams. It authenticates a stream and waits for the server to
+// be ready.
 func (s *Server) admitStream(srv any, st grpc.ServerStream, info *grpc.StreamServerInfo, serve grpc.StreamHandler) error {
 	if why := refusal(st.Context(), info.FullMethod); why != nil {
 		return why

@@ -29,6 +29,8 @@ func (s *Server) Backup(ctx context.Context, write func([]byte) error) error {
 	return s.sendBackup(ctx, 0, write)
 }
 
+// sendBackup takes a backup and passes its bytes to write. If confirmationKey is not 0, the metrics
+// record the backup only once the client has confirmed it with that key (backup_confirm.go).
 func (s *Server) sendBackup(ctx context.Context, confirmationKey uint64, write func([]byte) error) error {
 	id := s.lastConn.Add(1)
 	parts := make(chan replica.BackupPart, 4)
@@ -52,7 +54,7 @@ func (s *Server) sendBackup(ctx context.Context, confirmationKey uint64, write f
 				s.opts.Logger.Warn("backup failed", "reason", p.Reason.String(), "detail", p.Detail)
 				return status.Error(Code(p.Reason), p.Detail)
 			}
-			if !p.Done && !s.inbox.put(event{kind: eventBackupNext, conn: id}) { // read while these bytes are being sent
+			if !p.Done && !s.inbox.put(event{kind: eventBackupNext, conn: id}) { // prefetch the next part
 				return errStopping
 			}
 			var bytes []byte

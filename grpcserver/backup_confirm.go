@@ -8,8 +8,12 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// sentBackups has the confirmation keys of the latest backups that were sent whole. One key would not
-// do, because the next backup can be sent while a client verifies its own.
+// A client may put a random number, the confirmation key, into its request for a backup. It then
+// verifies what it has received, and sends the key again to confirm the backup. Only then do the metrics
+// record a successful backup.
+
+// sentBackups holds the confirmation keys of the latest backups that were sent completely. It keeps
+// several, because the server may send another backup while a client is still verifying its own.
 type sentBackups struct {
 	mu   sync.Mutex
 	keys [16]uint64 // newest first; 0 if unused
@@ -28,7 +32,8 @@ func (b *sentBackups) has(key uint64) bool {
 	return key != 0 && slices.Contains(b.keys[:], key)
 }
 
-// onBackupSent counts a whole backup, unless its client is going to confirm it.
+// onBackupSent records a completely sent backup in the metrics. If the client is going to confirm the
+// backup, it only remembers the key.
 func (s *Server) onBackupSent(confirmationKey uint64) {
 	if confirmationKey == 0 {
 		s.metrics.RecordBackup()

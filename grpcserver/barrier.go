@@ -9,24 +9,25 @@ import (
 	"dlm/replica"
 )
 
-// barrierPatience bounds how long a leader without a quorum delays a refusal.
+// barrierPatience is how long pass waits for a read. A leader without a quorum cannot complete one.
 const barrierPatience = time.Second
 
-// readBarrier confirms that this member leads, and has applied every committed entry. Its callers are
-// not authenticated, so they share their reads, and only one is in flight.
+// readBarrier confirms that this member leads and has applied every committed entry, by making a
+// linearizable read. The listener uses it before it tells a client that no session uses its expired JWT.
+// Unauthenticated clients can trigger that, so callers share reads, and only one is in flight.
 type readBarrier struct {
 	read    func() error  // linearizable
-	started atomic.Uint64 // the number of the latest read
+	started atomic.Uint64 // counts the reads; each is identified by its count
 
 	reading   chan struct{} // a mutex whose wait can time out; it guards succeeded
-	succeeded uint64        // the number of the latest successful read
+	succeeded uint64        // identifies the latest successful read
 }
 
 func newReadBarrier(read func() error) *readBarrier {
 	return &readBarrier{read: read, reading: make(chan struct{}, 1)}
 }
 
-// pass reports whether a read that began after the call has succeeded in time.
+// pass reports whether a read that began after pass was called has succeeded within barrierPatience.
 func (b *readBarrier) pass() bool {
 	earlier := b.started.Load()
 	ctx, cancel := context.WithTimeout(context.Background(), barrierPatience)
@@ -41,7 +42,7 @@ func (b *readBarrier) pass() bool {
 		return true
 	}
 	passed := make(chan bool, 1)
-	go func() { passed <- b.readAndUnlock() }() // it outlives ctx, so that a slow read causes no further ones
+	go func() { passed <- b.readAndUnlock() }() // outlives ctx, so that slow reads do not pile up
 	select {
 	case ok := <-passed:
 		return ok

@@ -1,8 +1,8 @@
 package grpcserver
 
-// With many active connections, the event loop lets other readers run before a turn. Go runs a woken
-// goroutine next, so the loop would otherwise take a turn for almost every frame. With few connections,
-// yielding only adds latency.
+// With many active connections, the event loop yields to the goroutines that read from them before each
+// of its iterations (turns). Go runs a newly woken goroutine first, so the loop would otherwise run a
+// turn for almost every frame. With few connections, yielding only adds latency.
 
 const (
 	// crowdPeers is the number of connections in one turn at which yielding begins to pay off.
@@ -14,8 +14,8 @@ const (
 
 // crowdDetector decides whether the event loop yields.
 type crowdDetector struct {
-	// syncBlocksReads means that a sync occupies Go's only processor. Then a batch never forms unless
-	// the loop yields, however many connections are active.
+	// syncBlocksReads means that an fsync occupies Go's only processor (GOMAXPROCS is 1). Then a batch
+	// never forms unless the loop yields, however many connections are active.
 	syncBlocksReads bool
 	turnsLeft       int
 }

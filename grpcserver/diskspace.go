@@ -5,8 +5,8 @@ import (
 	"dlm/replica"
 )
 
-// tellDisk records and logs a change of the disk's level, which determines the requests that are
-// refused.
+// tellDisk records and logs a change in how full the disk is (its level), which determines which
+// requests are refused.
 func (s *Server) tellDisk(d replica.Disk) {
 	s.noInodes.Store(d.LacksInodes)
 	s.noRoom.Store(d.Level == replica.DiskFull)

@@ -8,17 +8,19 @@ import (
 	"dlm/internal/memberid"
 )
 
-// disputes logs an error when members' lock tables have diverged and no majority agrees on one. The
-// node signals a dispute after each member's report, even while the deciding report is still in flight.
+// disputes logs an error for a dispute: the members' lock tables have diverged, and no majority agrees
+// on one. Members report the hashes of their tables, and the node signals a dispute after each report,
+// even if a report that would give a majority is still in flight. So only a lasting dispute is logged.
 type disputes struct {
 	since, last time.Time // first and latest signal of the current dispute
-	told        time.Time
+	told        time.Time // when a dispute was last logged
 }
 
 const (
 	// disputeMeant is how long a dispute must last before it is logged. Members report once a second.
 	disputeMeant = 3 * time.Second
-	disputeNews  = time.Minute
+	// disputeNews is the least time between two log lines.
+	disputeNews = time.Minute
 )
 
 func (s *Server) warnDispute(index uint64, members []uint64) {

@@ -2,19 +2,23 @@ package grpcserver
 
 import "time"
 
-// When a sync ends on a server with many active connections, more requests have reached its sockets
-// than its readers have had time for. A batch that started at once would miss them, and a sync costs
-// more CPU time than several requests. So the event loop sends its responses, lets the readers run, and
-// only then starts the batch. It never waits for requests that have not arrived.
+// When an fsync of the log ends on a server with many active connections, more requests have reached its
+// sockets than the goroutines that read them (the readers) have had time for. A batch that started at
+// once would miss them, and a sync costs more CPU time than several requests. So the event loop sends
+// its responses, lets the readers run, and only then starts the batch. It never waits for requests that
+// have not arrived.
 
 const (
-	// gatherRounds is how often the readers run, as long as they find more.
+	// gatherRounds is the most times that the gatherer yields to the readers before one batch. It stops
+	// earlier if they deliver no new event.
 	gatherRounds = 4
-	// maxGather bounds the delay of a batch, and of a heartbeat, behind the readers.
+	// maxGather bounds how long the event loop waits for the readers, which delays batches and
+	// heartbeats.
 	maxGather = time.Millisecond
 )
 
-// gatherer lets the readers run. Its own goroutine yields, so that the event loop can stop waiting.
+// gatherer yields to the readers on the event loop's behalf. It does so on a goroutine of its own, so
+// that the event loop can stop waiting after maxGather.
 type gatherer struct {
 	start, done chan struct{} // capacity 1
 	timer       *time.Timer
@@ -39,7 +43,8 @@ func (g *gatherer) run(yield func(), pending func() int) {
 	}
 }
 
-// ready reports whether gather may be called. It is mostly false on an overloaded server.
+// ready reports whether gather may be called: the previous yielding has finished. On an overloaded
+// server it mostly has not.
 func (g *gatherer) ready() bool {
 	select {
 	case <-g.done:

@@ -14,7 +14,7 @@ type watched struct {
 	sent    func()
 }
 
-// newCodec returns gRPC's protobuf codec, extended to watched.
+// newCodec returns gRPC's protobuf codec, extended so that it can also encode a watched response.
 func newCodec() encoding.CodecV2 { return codec{encoding.GetCodecV2(grpcproto.Name)} }
 
 type codec struct{ encoding.CodecV2 }
@@ -33,14 +33,15 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 
 func (w watched) marshal() (mem.BufferSlice, error) {
 	b, err := proto.Marshal(w.message)
-	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(b)) { // gRPC never calls Put for these
+	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(b)) { // gRPC never calls Put for a small buffer
 		w.sent()
 		return mem.BufferSlice{mem.SliceBuffer(b)}, err
 	}
 	return mem.BufferSlice{mem.NewBuffer(&b, notifyingPool(w.sent))}, nil
 }
 
-// notifyingPool is a function that is called when gRPC gives a buffer back.
+// notifyingPool is a mem.BufferPool that calls its function when gRPC returns the buffer, which gRPC
+// does once it has written the message.
 type notifyingPool func()
 
 func (notifyingPool) Get(length int) *[]byte { return new(make([]byte, length)) }

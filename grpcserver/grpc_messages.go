@@ -18,9 +18,10 @@ import (
 )
 
 // Every gRPC service receives its messages through package intake, and not through RecvMsg, so that
-// large ones stay within the budgets.
+// large ones stay within the memory budgets (package budget).
 
-// newRPC returns the reader of a handler's RPC, or nil if the caller has to use RecvMsg.
+// newRPC returns a reader for the messages of the RPC whose handler got ctx. It returns nil if the
+// caller has to use RecvMsg instead.
 func (s *Server) newRPC(ctx context.Context) *intake.RPC {
 	rpc, err := intake.NewRPC(ctx, listener.ConnOf(ctx), maxMessageBytes)
 	if err != nil {

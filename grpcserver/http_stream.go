@@ -18,7 +18,7 @@ type webStream struct {
 	client   listener.Identity
 	receiver web.Receiver
 	closing  sync.Once
-	sender   serialDetector // only its address is used
+	sender   serialDetector // its address identifies the stream to soleSender
 }
 
 // connect opens a stream for the caller of an HTTP request. The stream outlives that request.
@@ -63,7 +63,7 @@ func (w *webStream) Close() {
 	})
 }
 
-// Deliver implements outbox.Peer, as the methods below do.
+// Deliver and the methods below implement outbox.Peer.
 func (w *webStream) Deliver(f *dlmv1.ServerFrame, _ int64) bool {
 	w.receiver.Receive(f)
 	return true

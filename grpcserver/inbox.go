@@ -23,8 +23,8 @@ type event struct {
 	file  replica.FileResult
 	log   replica.LogResult         // eventLogDone
 	err   error                     // eventAbort
-	begun chan<- struct{}           // eventTurn; closed during the turn
-	parts chan<- replica.BackupPart // eventBackup; capacity backupParts
+	begun chan<- struct{}           // eventTurn; closed when the event loop handles the event
+	parts chan<- replica.BackupPart // eventBackup; has room for all requested parts
 	leads chan<- bool               // eventStop: whether leadership must be transferred; capacity 1
 	data  []byte                    // eventPeer
 	cost  int64                     // eventCall, eventFrame, eventPeer: estimated bytes of memory
@@ -37,7 +37,7 @@ type eventKind int
 
 const (
 	eventStream     eventKind = iota // a stream was opened
-	eventStandby                     // the same, by a client that waits for this member to lead
+	eventStandby                     // a standby connection was opened
 	eventCall                        // a unary call: a connection and its only frame
 	eventFrame                       // a frame arrived on a stream
 	eventDisconnect                  // a stream or a call has ended
@@ -47,8 +47,8 @@ const (
 	eventTaken                       // a stream has sent the frames that the node was waiting for
 	eventLogDone
 	eventFileDone
-	eventTurn       // only brings the node up to date
-	eventInspect    // see withTable
+	eventTurn       // only makes the event loop run, so that the node sees the current time
+	eventInspect    // call inspect with the lock table
 	eventBackup     // start a backup, whose ID is conn
 	eventBackupNext // read the backup's next part
 	eventBackupEnd  // end the backup
@@ -62,11 +62,11 @@ const (
 type eventClass int
 
 const (
-	clientBudget eventClass = iota
-	uploadBudget
-	bulkBudget
-	controlBudget
-	budgets
+	clientBudget  eventClass = iota // clients' small frames, and events without a cost
+	uploadBudget                    // clients' large frames
+	bulkBudget                      // members' large messages
+	controlBudget                   // members' small messages, such as heartbeats and votes
+	budgets                         // the number of classes
 )
 
 func (e *event) budget() eventClass {
@@ -84,7 +84,7 @@ func (e *event) budget() eventClass {
 // inbox holds the events for the node goroutine. Frames and members' messages are limited by their
 // bytes, and wait for space. Other events are few by nature, and never wait.
 type inbox struct {
-	wake chan struct{} // holds one token if events is not empty, or after a nudge
+	wake chan struct{} // holds one value if events is not empty, or after a nudge
 
 	mu     sync.Mutex
 	space  sync.Cond // signalled when bytes falls or closed is set
@@ -96,7 +96,7 @@ type inbox struct {
 
 func newInbox(limit int64) *inbox {
 	b := &inbox{wake: make(chan struct{}, 1), limit: [budgets]int64{limit, limit, limit, limit}}
-	b.limit[uploadBudget] /= 4 // a renewal waits while the node works through them
+	b.limit[uploadBudget] /= 4 // a renewal may wait behind all of these large frames
 	b.space.L = &b.mu
 	return b
 }
@@ -105,8 +105,9 @@ func newInbox(limit int64) *inbox {
 // has ended.
 func (b *inbox) put(e event) bool { return b.putUnlessEnded(e, nil) }
 
-// putUnlessEnded is put for a stream. It stops waiting once the stream has ended, because the node
-// would drop the frame, and the stream's buffers stay in memory meanwhile.
+// putUnlessEnded adds a stream's event, after waiting for space. It gives up and returns false once
+// ended is closed: the node would drop the frame anyway, and waiting keeps the stream's buffers in
+// memory.
 func (b *inbox) putUnlessEnded(e event, ended <-chan struct{}) bool {
 	if e.frame != nil {
 		e.cost = frameCost(e.frame)

@@ -16,20 +16,21 @@ const lockoutText = "this server has no TLS, so the cluster's permissions deny e
 
 var errLockout = status.Error(codes.Unavailable, lockoutText)
 
-// lockout tracks whether the rules deny every client of a server without TLS. Such a server is not ready.
-// It goes on serving, because the holder of an expired token may still renew and release.
+// lockout tracks whether the cluster's permissions deny every client of a server without TLS. Such a
+// server is not ready. It goes on serving, because the holder of an expired access token may still renew
+// and release.
 type lockout struct {
 	plaintext  bool
 	wallMillis func() int64
 
 	active atomic.Bool
 
-	// The inputs from which active was last computed. Tokens expire at whole seconds.
+	// The inputs from which active was last computed. Access tokens expire at whole seconds.
 	tokens *core.AccessTokens
 	second int64
 }
 
-// update runs in every turn of the event loop, and reports whether the lockout is active.
+// update runs in every iteration of the event loop, and reports whether the lockout is active.
 func (l *lockout) update(table *core.Core, log *slog.Logger) bool {
 	if !l.plaintext || !table.Restricted() {
 		return false

@@ -30,7 +30,8 @@ type groupService struct {
 	*Server
 }
 
-// ask runs a function on the node between two turns. It returns false if the node has ended.
+// ask runs a function on the node between two iterations of the event loop. It returns false if the node
+// has ended.
 func (l *nodeLoop) ask(what func(now time.Duration, n *replica.Node)) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -38,7 +39,7 @@ func (l *nodeLoop) ask(what func(now time.Duration, n *replica.Node)) bool {
 		return false
 	}
 	what(l.clock(), l.node)
-	l.inbox.nudge() // a turn carries out the effects
+	l.inbox.nudge() // the next iteration carries out the effects
 	return true
 }
 
@@ -101,8 +102,8 @@ func (s *Server) mayOperate(ctx context.Context, what string) error {
 	return status.Error(codes.PermissionDenied, a.GetDetail())
 }
 
-// Found implements the RPC. It returns when every server that Join names durably belongs to the new
-// cluster.
+// Found implements the RPC that bootstraps a cluster. It returns when every server that Join names
+// durably belongs to the new cluster.
 func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.FoundAnswer, error) {
 	caller := listener.Caller(ctx)
 	var servers []string
@@ -142,8 +143,8 @@ func (s groupService) Found(ctx context.Context, r *dlmv1.FoundRequest) (*dlmv1.
 	return &dlmv1.FoundAnswer{ClusterId: s.self.Cluster[:]}, nil
 }
 
-// firstPermissions returns those with which a caller would bootstrap a cluster. Without TLS callers have
-// no names, so there are none.
+// firstPermissions returns the initial permissions of a cluster that this caller bootstraps. Without
+// TLS, callers have no names, so the cluster gets no permissions.
 func (s *Server) firstPermissions(caller string) (string, error) {
 	if s.opts.keys == nil || s.starter.Phase() == admission.Running {
 		return "", nil

@@ -16,9 +16,10 @@ import (
 // the same on all members.
 type OIDC struct {
 	Issuers []OIDCIssuer
-	// Audience must be among a token's audiences. Required if an issuer has none of its own.
+	// Audience must be among a JWT's audiences. Required if an issuer has none of its own.
 	Audience string
-	// IssuerAudiences replaces Audience for the issuers with these names. A token needs one of them.
+	// IssuerAudiences replaces Audience for the issuers with these names. A JWT needs one of the listed
+	// audiences.
 	IssuerAudiences map[string][]string
 	// Transport fetches from the issuers, and must verify their certificates. Default: one that uses
 	// each issuer's CAFile, and the proxy in the environment.
@@ -29,12 +30,12 @@ type OIDC struct {
 type OIDCIssuer struct {
 	// Name stands for the issuer in the permissions, as in @oidc:NAME:SUBJECT.
 	Name string
-	// URL is the https address that the issuer's tokens have in the claim iss.
+	// URL is the https address that the issuer's JWTs have in their "iss" claim.
 	URL string
 	// CAFile holds the CA certificates for URL. Default: the system's.
 	CAFile string
-	// TokenFile says that URL is a Kubernetes API server, and holds a bearer token for it. That
-	// server's discovery document then says what its tokens have in iss.
+	// TokenFile says that URL is a Kubernetes API server, and holds a bearer token for it. That server's
+	// discovery document then says what its JWTs have in "iss".
 	TokenFile string
 }
 

@@ -16,6 +16,8 @@ import (
 	"dlm/wal"
 )
 
+// This file accepts other servers' connections, and implements startup.Host for the Server.
+
 // Deliver implements transport.Host.
 func (h startHost) Deliver(from uint64, data []byte) bool {
 	return h.s.inbox.put(event{kind: eventPeer, conn: from, data: data, cost: int64(len(data))})
@@ -24,9 +26,10 @@ func (h startHost) Deliver(from uint64, data []byte) bool {
 // PeerLost implements transport.Host.
 func (h startHost) PeerLost(member uint64) { h.s.inbox.put(event{kind: eventPeerLost, conn: member}) }
 
-// trusts accepts a peer without credentials, which must be on this machine, only while any local client
-// may do everything anyway. Before the log is replayed, only an unused directory is known to have no
-// permissions.
+// trusts reports whether a peer that has dialed this server may get its data directory fenced. A peer
+// that had to show credentials may. Without credentials the peer is on this machine, and is trusted only
+// if the cluster has no permissions, so that any local client may do everything anyway. Until the log is
+// replayed, that is known only of an unused directory.
 func (s *Server) trusts(self *admission.Hello) bool {
 	if s.opts.credentials().Present() {
 		return true
@@ -72,7 +75,7 @@ func (s *Server) withPeer(c *listener.Conn, accept func(transport.Incoming) erro
 }
 
 // checkUnproven refuses a peer without credentials if the cluster has permissions. A cluster that
-// already has other members only warns, because it cannot tell them from an intruder.
+// already has other members only warns, because it cannot tell those members from an intruder.
 func (s *Server) checkUnproven(from string) error {
 	switch {
 	case s.opts.credentials().Present() || s.mux.Tokens() == nil:
@@ -136,7 +139,7 @@ func (h startHost) NewNode(held *wal.Recovered, start uint32) (*replica.Node, er
 		InflightBytes: testhook.InflightBytes(o.Dir),
 		SnapshotBytes: o.SnapshotBytes,
 		ReserveBytes:  o.ReserveBytes, LogReserveBytes: uint64(o.SegmentBytes) / 4,
-		MaxPendingBytes: 3 * o.budgetBytes, // requests that have a reservation are not refused as well
+		MaxPendingBytes: 3 * o.budgetBytes, // so the node accepts what the memory budgets have let in
 		WallMillis:      s.wallMillis,
 		ObserveRollback: func(err error) { o.Logger.Warn("possible rollback", "error", err) },
 

@@ -12,8 +12,9 @@ import (
 	"dlm/grpcserver/internal/outbox"
 )
 
-// callContext is the context of an HTTP request or a unary gRPC call. It has the reservation of the
-// call's latest large response, which its owner releases once the response has been sent.
+// callContext is the context of an HTTP request or a unary gRPC call. It holds the memory reservation
+// for the call's latest large response. The code that created the context releases the reservation once
+// the response has been sent.
 type callContext struct {
 	context.Context
 	response atomic.Pointer[budget.Reservation] // an HTTP request may make several reads at once
@@ -28,8 +29,9 @@ func (c *callContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// queryReserved makes a read whose response may be large. Its size is not known in advance, and most are
-// small. So a large one that has to wait for memory is dropped, and the read is repeated afterwards.
+// queryReserved makes a read whose response may be large. Most responses are small, and the size is not
+// known in advance, so it reads first and reserves memory afterwards. If it has to wait for memory, it
+// drops the response, and reads again after the wait.
 func (s service) queryReserved(ctx context.Context, call *callContext, r *dlmv1.Read) (*dlmv1.ReadAnswer, error) {
 	call.response.Swap(nil).Release() // a call that reads again has sent the previous response
 	a, err := s.query(ctx, r)

@@ -9,10 +9,11 @@ import (
 	"dlm/replica"
 )
 
-// stallNotice publishes why this leader cannot commit, so that a refusal costs the event loop nothing.
+// stallNotice publishes why this leader cannot commit (a stall). Other goroutines can then give refused
+// clients the reason without asking the event loop.
 type stallNotice struct {
 	text   atomic.Pointer[string] // nil unless it is stalled
-	length time.Duration          // as of text, in whole seconds; only the event loop uses it
+	length time.Duration          // the stall's duration in text, in whole seconds; only the event loop uses it
 }
 
 // update renews the text at most once a second, and logs the beginning and the end of a stall.

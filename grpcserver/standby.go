@@ -8,9 +8,9 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A standby connection is a complete stream, with its goroutines and buffers, that only the node does
-// not know yet. A new leader has thousands of them and no time to spare, so all that is left to do
-// then is to send the hello.
+// A follower sets a standby connection up completely, with its goroutines and buffers, but does not pass
+// it to the node. A new leader has thousands of them and no time to spare, so all that remains for it to
+// do is to send each client a hello.
 
 // standBy tells the client of a new standby connection that this member follows.
 func (l *nodeLoop) standBy(e *event) {

@@ -15,7 +15,8 @@ import (
 	"dlm/replica/admission"
 )
 
-// A member without a leader probes the other members, so that it can tell operators what is wrong.
+// A member without a leader probes the other members, so that it can tell operators what is wrong. One
+// round of these probes is a survey.
 const (
 	// surveyPause precedes each survey. Most elections are over before the first.
 	surveyPause = 500 * time.Millisecond
@@ -69,14 +70,15 @@ func (s *Server) diagnose(ctx context.Context) {
 			d.text.Store(nil)
 			continue
 		}
-		if old := d.text.Swap(&text); old != nil { // it is more than a slow election
+		if old := d.text.Swap(&text); old != nil { // the second survey in a row, so not just a slow election
 			d.logged.Warn(s.opts.Logger, "this server knows no leader", "why", text)
 		}
 		d.leaderLost()
 	}
 }
 
-// logDemotion logs that this leader demotes a voter that is out of service to a learner.
+// logDemotion logs that this leader makes a voter a learner, because the voter has been out of service
+// for the given time.
 func (s *Server) logDemotion(member uint64, out time.Duration) {
 	s.opts.Logger.Warn("a voter is out of service and becomes a learner; start it again, or remove it if it is gone for good",
 		"member", memberid.Format(member), "for", out.Round(time.Second).String())
@@ -91,7 +93,7 @@ func (s *Server) survey(ctx context.Context) admission.Survey {
 
 // writeStatus writes this server's own view of itself and of each member. It does not ask the leader.
 func (s *Server) writeStatus(ctx context.Context, w io.Writer) {
-	stats, running := s.stats() // first, because it brings the stall up to date
+	stats, running := s.stats() // first, because it makes the event loop update s.stall
 	if why := s.notReady(); why != nil {
 		fmt.Fprintln(w, "not ready:", why)
 	} else {

@@ -72,8 +72,8 @@ func (s *Server) shutdown(node <-chan error) error {
 	s.running.Wait()
 	sealed := s.storage.Store.Seal()
 	if errors.Is(sealed, wal.ErrFull) {
-		// The mark only tells the next start that the last batch is complete. No data is lost without
-		// it.
+		// The mark of a clean shutdown only tells the next start that the last batch is complete. No
+		// data is lost without it.
 		s.opts.Logger.Warn("cannot mark the log as cleanly closed; stopping anyway", "error", sealed)
 		sealed = nil
 	}

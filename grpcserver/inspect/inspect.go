@@ -25,7 +25,7 @@ type Report struct {
 	Files []File
 	// State is the lock table after the whole log; nil if it cannot be recovered.
 	State *dlmv1.Status
-	// Time is cluster time at the end of the log.
+	// Time is the cluster time at the end of the log.
 	Time time.Duration
 	// Damage lists each problem once. If it is empty, a server would start and serve every file.
 	Damage []Damage

@@ -45,12 +45,13 @@ func CheckBackup(from io.Reader) (BackupHeader, error) {
 // IsNewerBackup reports whether an error of [CheckBackup] means that a later release has written the backup.
 func IsNewerBackup(err error) bool { return backup.IsNewer(err) }
 
-// CheckBackupChecksums is [CheckBackup] for such a backup. It verifies only that no byte is missing or changed.
+// CheckBackupChecksums checks a backup that a later release has written, and returns its header. It
+// verifies only that no byte is missing or changed.
 func CheckBackupChecksums(from io.Reader) (BackupHeader, error) { return backup.VerifyChecksums(from) }
 
-// BackupStopped backs up the data directory of a stopped server. It recovers the directory as a
-// starting server would, logs no entry, and closes it cleanly. New files in dir belong to the
-// owner of the others. It returns [ErrNoStore] if dir is not a data directory.
+// BackupStopped backs up the data directory of a stopped server. It recovers the directory as a starting
+// server would, logs no entry, and closes it cleanly. New files in dir get the same owner as the
+// existing ones. It returns [ErrNoStore] if dir is not a data directory.
 //
 // mayLag reports whether the server has other members. Its backup may then lack the latest writes,
 // and include some that were never committed.
@@ -90,7 +91,7 @@ func BackupStopped(ctx context.Context, dir string, write func([]byte) error) (m
 	})
 }
 
-// explainReadOnly adds the way out if a data directory is on a read-only file system.
+// explainReadOnly adds advice to the error if a data directory is on a read-only file system.
 func explainReadOnly(err error) error {
 	if !errors.Is(err, syscall.EROFS) {
 		return err

@@ -14,15 +14,17 @@ import (
 	"dlm/grpcserver/readiness"
 )
 
-// ErrOthersRunning means that a server is running at another member's address. The old cluster may
-// then have a quorum, which the recovered member would fence.
+// ErrOthersRunning means that a server is running at another member's address. The old cluster may then
+// have a quorum, and the recovered member would get its servers fenced.
 var ErrOthersRunning = errors.New("other servers of this cluster are running")
 
-// askTime lets a resolver give up on its first name server, which takes 5 s by default.
+// askTime is the timeout for checkStopped. It lets a resolver give up on its first name server, which
+// takes 5 s by default.
 const askTime = 10 * time.Second
 
-// checkStopped asks all members at once, until ctx ends. The readiness question needs no credentials,
-// also under TLS. But its answer does not tell a member from an empty server in its place, so both count.
+// checkStopped returns ErrOthersRunning if a server runs at any member's address. It asks them all for
+// their readiness at once, until ctx ends. That needs no credentials, even with TLS. The answer does not
+// tell a member from a server with an empty directory at the same address, so both count as running.
 func checkStopped(ctx context.Context, members []*dlmv1.Member) error {
 	found := make([]string, len(members))
 	var asking sync.WaitGroup

@@ -23,8 +23,8 @@ const (
 	maxReason = 4 << 10
 )
 
-// Ask asks the server on c whether it is ready. If not, why has the reason, provided that c is local
-// or has a client certificate.
+// Ask asks the server on c whether it is ready. If it is not, the result why holds the reason. The
+// server gives details only if c is local or has a client certificate.
 //
 // The error wraps [errors.ErrUnsupported] if the other side does not know the question. Ask closes c.
 func Ask(ctx context.Context, c net.Conn) (ready bool, why string, err error) {

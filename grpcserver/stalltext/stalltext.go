@@ -1,5 +1,5 @@
-// Package stalltext words a leader's report that it cannot commit, alike for the server and for dlm.
-// It is not a public API.
+// Package stalltext describes a stall, a period in which the leader cannot commit. The server and the
+// dlm command use the same texts. It is not a public API.
 package stalltext
 
 import (
@@ -35,7 +35,8 @@ func Explain(members []*dlmv1.MemberInfo) string {
 	return text
 }
 
-// longSync is a write that explains a stall. It is shorter than one, because a report may be seconds old.
+// longSync is the duration from which a disk write counts as the cause of a stall. It is shorter than a
+// stall, because a member's report of its write may be seconds old.
 const longSync = 2 * time.Second
 
 // WaitsForDisk reports whether a member's writes take long enough to explain a stall.
@@ -58,7 +59,7 @@ func cause(m *dlmv1.MemberInfo) string {
 	return "reachable, but behind"
 }
 
-// DescribeDownload words the progress of a download. A total of 0 is unknown.
+// DescribeDownload describes the progress of a download. A total of 0 is unknown.
 func DescribeDownload(received, total uint64) string {
 	const text = "downloading a snapshot"
 	switch {

@@ -8,9 +8,11 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A batch carries many requests of many sessions, so that a library's cost does not grow with its
-// locks. Unlike on the other endpoints, the caller numbers the requests and counts each lease from
-// the first copy. So every request is passed on as it is, and needs no further call.
+// A batch, in this file, is one HTTP request that carries many requests of many sessions, so that a
+// library's cost does not grow with its locks. Unlike on the other endpoints, the caller assigns the
+// sequence numbers, and counts each lease from when it first sent the request. So every request is
+// passed on as it is, and needs no further call. The results of queued acquires go to the client's
+// mailbox (mailbox.go), which the client polls.
 
 const (
 	maxBatch    = 256 // requests
@@ -105,7 +107,9 @@ func (h *Handler) batch(c *call, in *batchIn) (*batchOut, error) {
 	return &batchOut{Mailbox: m.id, Leader: h.process(), Results: results}, err
 }
 
-// postponeLarge bounds the named slots in a response. Each of its results can describe a whole pool.
+// postponeLarge bounds the size of a response, in which each result can describe a whole named pool.
+// Beyond 1 MiB of named slots, it replaces such results with 503, so that the client asks for them
+// again.
 func postponeLarge(results []outcome) {
 	const enough = 1 << 20
 	const why = "the acquire was granted, but the response has no space for its slots; send it again"
@@ -157,7 +161,7 @@ func (in *batchIn) requests() ([]*dlmv1.Request, error) {
 	return requests, nil
 }
 
-// listAwaited fills all with the sorted numbers whose results each session must keep.
+// listAwaited fills all with the sorted sequence numbers whose results each session must keep.
 func (in *batchIn) listAwaited(all map[string][]uint64) error {
 	count := 0
 	for _, a := range in.Awaited {
@@ -180,8 +184,9 @@ func (in *batchIn) listAwaited(all map[string][]uint64) error {
 	return nil
 }
 
-// retention encodes the awaited numbers up to own for the lock table: as a watermark, and a list of the
-// numbers below it.
+// retention tells the lock table which results to keep. awaited has the sorted sequence numbers whose
+// results the caller needs, including the request's own. It returns the start of the consecutive run
+// that ends at own as the watermark, and the awaited numbers below that.
 func retention(awaited []uint64, own uint64) (watermark uint64, below []uint64) {
 	at, _ := slices.BinarySearch(awaited, own)
 	for at > 0 && awaited[at-1] == awaited[at]-1 {
@@ -244,8 +249,9 @@ func (in *requestIn) operation() (*dlmv1.Request, error) {
 	return nil, invalid("op must be acquire, cancel, release, extend, append, delete, renew or close, not %.40q", in.Op)
 }
 
-// outcomeOf translates an answer. Only an acquire or an extend succeeds with a token, so a caller
-// cannot work under a grant that its mailbox may still abandon.
+// outcomeOf translates an answer. Only the results of acquire and extend carry a token. So a caller
+// cannot learn of a grant by another request, and work under it while its mailbox may still release it
+// as undelivered.
 func outcomeOf(op string, a *dlmv1.Answer, driftPPM uint64) outcome {
 	if a.GetReason() != dlmv1.Reason_REASON_OK {
 		f := failureOf(told(a.GetReason(), a.GetDetail(), 0, a.GetLimit()))
@@ -277,8 +283,9 @@ func outcomeOf(op string, a *dlmv1.Answer, driftPPM uint64) outcome {
 // maxSlots bounds the slots in one result, however many locks it has.
 const maxSlots = 1024
 
-// withAlso adds the additional locks to the result of a granted acquire. holds has all of its
-// locks in order, unless the grant is repeated after its result was discarded and some have ended.
+// withAlso adds the additional locks to the result of a granted acquire. holds normally lists all of the
+// acquire's locks, in order. If the acquire was repeated after its stored result was discarded, holds
+// lacks those that have ended since, and the result becomes an error.
 func (o outcome) withAlso(acquire lockNames, holds []*dlmv1.Hold) outcome {
 	if len(holds) <= len(acquire.also) {
 		const why = "the acquire was granted, but has lost a lock since; release the others"

@@ -23,8 +23,8 @@ var (
 	}
 )
 
-// decodeBody reads the body into in. A large body, or one with long lists, needs reservations.
-// The call keeps them until it has an answer.
+// decodeBody reads the body into in. A large body, or one with long lists, needs memory reservations
+// (package budget). The call keeps them until it has an answer.
 func (c *call) decodeBody(budgets *budget.Set, in any) error {
 	b, err := c.readBody(budgets)
 	if err != nil {
@@ -69,7 +69,8 @@ func (c *call) readBody(budgets *budget.Set) ([]byte, error) {
 	return b, bodyError(err)
 }
 
-// readUnknownLength never waits for memory, because it cannot say how much it will need.
+// readUnknownLength reads a body without a Content-Length. It never waits for memory, because it cannot
+// say how much it will need.
 func (c *call) readUnknownLength(budgets *budget.Set) ([]byte, error) {
 	body := c.http.Body
 	head, err := io.ReadAll(io.LimitReader(body, budget.Small+1))
@@ -100,7 +101,7 @@ func (c *call) skipBody(why error) error {
 	return why
 }
 
-// allowFor sets the deadline for a body of the length.
+// allowFor sets the read deadline to the time that a body of this length may take.
 func (c *call) allowFor(length int64) {
 	_ = c.answer.SetReadDeadline(time.Now().Add(budget.ArrivalTime(length)))
 }
@@ -112,7 +113,7 @@ func (c *call) source(body io.Reader) budget.Source {
 
 func bodyError(err error) error {
 	switch {
-	case err == nil, errors.Is(err, io.EOF): // net/http reports a body that is cut short differently
+	case err == nil, errors.Is(err, io.EOF): // a truncated body gives io.ErrUnexpectedEOF instead
 		return nil
 	case errors.Is(err, budget.ErrSlow):
 		return errSlowBody

@@ -6,12 +6,13 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// These endpoints show what the caller may read. The lock table does the filtering.
+// This file has the endpoints for the overview and for one session's holds and waits. They show only
+// what the caller may read, and the lock table does the filtering.
 
 // briefParties is how many holders and waiters a summary lists for each lock.
 const briefParties = 3
 
-// rankedQueues is the length of the ranking by the number of waiters.
+// rankedQueues is how many locks the overview lists as having the longest queues.
 const rankedQueues = 5
 
 type readableIn struct {

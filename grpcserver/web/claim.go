@@ -13,16 +13,16 @@ import (
 	"dlm/grpcserver/web/internal/numbering"
 )
 
-// An acquire without a sequence number may be a repeat, or may come from a second task that shares
-// the session. The server cannot tell which. So the newer request takes over from the older one: it
-// resends the older one's acquire under the same number, which keeps the place in the queue, and the
+// An acquire without a sequence number may be a repeat, or may come from a second task that shares the
+// session. The server cannot tell which. So the newer request takes over from the older one: it resends
+// the older one's acquire under the same sequence number, which keeps the place in the queue, and the
 // older request fails. At most one of them is told that it holds the lock.
 //
-// Every request reaches the leader, so the leader's memory is enough to order them. A new leader
-// finds the number in the lock's queue.
+// Every request reaches the leader, so the leader's memory is enough to order them. A new leader finds
+// the sequence number in the lock's queue.
 //
-// Nothing here releases a lock. A caller can find its grant by a lookup, and any renewal of the
-// session then promises that hold for held_ms. So only the caller may end it sooner.
+// Nothing here releases a lock. A caller can find its grant by a lookup, and any renewal of the session
+// then guarantees that hold for the time in its held_ms. So only the caller may end the hold sooner.
 
 const (
 	// repeatTime is how long an acquire keeps its place in the queue after its connection closes.
@@ -31,11 +31,12 @@ const (
 	withdrawTries = 5
 )
 
-// A claim is one request's turn to deal with the session's acquire of a lock.
+// A claim is one HTTP request's exclusive right to handle the session's acquire of a lock. The time for
+// which it has that right is its turn. The next request for the same lock ends the turn.
 type claim struct {
 	session   session // includes the key, so a made-up handle disturbs nobody
 	target    target
-	lead      uint64 // see Numbers.Epoch
+	lead      uint64 // Numbers.Epoch at its start, which changes when this server loses leadership
 	supersede context.CancelFunc
 	done      chan struct{} // closed when the turn is over
 
@@ -44,11 +45,13 @@ type claim struct {
 	pending *attempt
 }
 
+// target is what an acquire asks for: a lock, and for a change of mode the token of the hold to replace.
 type target struct {
 	lock     string
 	replaces uint64
 }
 
+// attempt is an acquire that was sent, with its sequence number.
 type attempt struct {
 	op       *dlmv1.Acquire
 	sequence uint64
@@ -60,8 +63,9 @@ type claims struct {
 	of map[session]map[target]*claim
 }
 
-// enter makes k the latest claim, ends the previous one's turn and inherits its pending acquire. If
-// only is set and is no longer the latest claim, enter does nothing and returns false.
+// enter makes k the latest claim, ends the previous one's turn and inherits its pending acquire. If the
+// parameter only is not nil, and that claim is no longer the latest, enter does nothing and returns
+// false.
 func (t *claims) enter(k, only *claim) bool {
 	t.mu.Lock()
 	previous := t.of[k.session][k.target]
@@ -164,7 +168,7 @@ func (h *Handler) contend(ctx context.Context, k *claim, op *dlmv1.Acquire) (gra
 	if err != nil {
 		return grant{}, err
 	}
-	if numbering.IsInternal(n) { // only a caller may repeat its own number and get the grant
+	if numbering.IsInternal(n) { // if a caller chose the number, only that caller may repeat it
 		k.pending = &attempt{op, n}
 		if g, err := h.resume(ctx, k); !unrelated(err) {
 			return g, err

@@ -8,12 +8,13 @@ import (
 	"dlm/internal/deadlock"
 )
 
-// A search reads one snapshot of the contended locks, longest wait first, with the caller's
-// permissions. The lock table also limits the size of that snapshot.
+// This file searches for deadlocks, for the overview. A search reads one snapshot of the contended
+// locks, longest wait first, with the caller's permissions. The lock table also limits the size of that
+// snapshot.
 const (
 	searchedLocks   = 1000
 	searchedParties = 1000 // holders of each lock, and as many waiters
-	fewerParties    = 10   // the same, if long queues have left no room for other locks
+	fewerParties    = 10   // replaces searchedParties if long queues have left no room for other locks
 )
 
 type deadlockSearch struct {

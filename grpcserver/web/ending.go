@@ -8,7 +8,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// endingIn says how the work under a hold ended. It needs the feature "endings".
+// endingIn says how the work under a hold ended. Servers that support it list "endings" among their
+// features.
 type endingIn struct {
 	End        string  `json:"end" doc:"For release and close: finished (default), or why the holder gave the lock up: lease, hold_limit or aborted. That is recorded as a loss, and the lock-delay applies."`
 	Keep       span    `json:"keep" doc:"For release: keep the finished hold's lock until this long after the grant."`
@@ -33,7 +34,8 @@ var endingKinds = map[string]dlmv1.Ending_Kind{
 	"aborted":    dlmv1.Ending_KIND_ABORTED,
 }
 
-// ending returns nil for the default, which every cluster supports.
+// ending converts the fields to an Ending. It returns nil for the default ending, which every cluster
+// supports.
 func (in *endingIn) ending() (*dlmv1.Ending, error) {
 	if *in == (endingIn{}) {
 		return nil, nil
@@ -62,7 +64,8 @@ func (in *endingIn) release(lock string, token, to uint64) (*dlmv1.Request, erro
 	return r, err
 }
 
-// close returns a Close whose other holds end as in says.
+// close returns a Close request. The listed holds end as each of them says, and all others as the
+// receiver says.
 func (in *endingIn) close(holds []closedHoldIn) (*dlmv1.Request, error) {
 	others, err := in.ending()
 	if err != nil {

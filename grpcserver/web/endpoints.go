@@ -10,7 +10,7 @@ import (
 type endpoint struct {
 	operation    string // names the method in generated clients, so it must not change
 	method, path string
-	does         string
+	does         string // a summary, for the OpenAPI description
 	in, out      reflect.Type
 	serve        func(*Handler, *call) (any, error)
 
@@ -18,6 +18,7 @@ type endpoint struct {
 	before, after string // what surrounds that name
 }
 
+// at makes an endpoint that decodes its request into an In, and passes that to f.
 func at[In, Out any](operation, method, path, does string, f func(*Handler, *call, *In) (*Out, error)) endpoint {
 	e := endpoint{operation: operation, method: method, path: path, does: does, in: reflect.TypeFor[In](), out: reflect.TypeFor[Out]()}
 	e.before, e.after, e.named = strings.Cut(path, "{")

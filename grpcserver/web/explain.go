@@ -2,6 +2,8 @@ package web
 
 import dlmv1 "dlm/api/dlm/v1"
 
+// This file converts the lock table's explanation of why an acquire waits to its JSON form.
+
 type waitExplanation struct {
 	Obstacles []obstacle `json:"obstacles" doc:"One for each lock of the acquire that it cannot have now, this lock first. At most 8."`
 	Hidden    bool       `json:"hidden,omitempty" doc:"True if the acquire also needs locks that the caller may not read. They may or may not be in the way."`

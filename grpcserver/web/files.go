@@ -13,6 +13,8 @@ import (
 	"dlm/grpcserver/internal/budget"
 )
 
+// This file has the endpoints that append to, delete and read stored files.
+
 type appendIn struct {
 	Session  string  `json:"session" required:"true" doc:"Session handle."`
 	Lock     string  `json:"lock" required:"true" doc:"Lock that guards the file. The first append binds the file to it."`

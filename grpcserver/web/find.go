@@ -8,8 +8,8 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// The lock table only looks up locks by prefix. Other searches filter its pages here. They read
-// scanPage items at a time, and at most scanMost.
+// This file lists and searches locks and sessions. The lock table only looks up locks by prefix. Other
+// searches filter its pages here. They read scanPage items at a time, and at most scanMost.
 const (
 	scanPage = 1000
 	scanMost = 200_000

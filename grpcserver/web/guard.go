@@ -15,7 +15,8 @@ import (
 //   - Origin or Sec-Fetch-Site reveals a page of another origin.
 //   - Host reveals DNS rebinding, where the page's own name resolves to this server, so that the
 //     browser sees only one origin.
-//   - Content-Type reveals an old browser's form, which has neither header but cannot send JSON.
+//   - Content-Type reveals an old browser's form, which has neither Origin nor Sec-Fetch-Site, but
+//     cannot send JSON.
 
 // protect sets the headers that stop browsers from sniffing, caching or running a response, and from
 // giving it to another origin.
@@ -63,8 +64,9 @@ func mayBeRebound(r *http.Request) bool {
 	return r.TLS == nil && !fromProgram
 }
 
-// KnowsHost reports whether a Host header names this server. named judges the names other than
-// localhost. HAProxy's health checks send no Host at all.
+// KnowsHost reports whether a Host header names this server. IP addresses and localhost always do, and
+// the function named decides for other names. An empty header passes too, because HAProxy's health
+// checks send none.
 func KnowsHost(header string, named func(host string) bool) bool {
 	host := hostOf(header)
 	_, err := netip.ParseAddr(host)

@@ -6,11 +6,13 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// The renewal in a batch does not cover hold limits, because that would cost each a read. Instead
-// the caller gets their deadlines in cluster time, and converts them again with each renewal. It
-// needs to list them only when a new leader may have forgotten an extension.
+// This file lists a session's holds for the libraries that use /v1/batch. A renewal there does not
+// report hold limits, because that would cost a read per renewal. Instead the caller gets each limit's
+// deadline in cluster time, and converts it to its own clock again after each renewal. It needs to list
+// its holds only when a new leader may have forgotten that a hold limit was extended.
 
-// deadlineMS rounds down, which shortens a hold. 0 still means that there is no limit.
+// deadlineMS converts a deadline to milliseconds. It rounds down, so that the caller never overestimates
+// a hold. 0 still means that there is no limit.
 func deadlineMS(deadline uint64) uint64 {
 	if deadline == 0 {
 		return 0
@@ -18,7 +20,7 @@ func deadlineMS(deadline uint64) uint64 {
 	return max(1, deadline/uint64(time.Millisecond))
 }
 
-// stampMS rounds up, which shortens a hold.
+// stampMS converts a stamp to milliseconds. It rounds up, so that the caller never overestimates a hold.
 func stampMS(stamp uint64) uint64 { return stamp/uint64(time.Millisecond) + 1 }
 
 type holdsIn struct {

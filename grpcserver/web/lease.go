@@ -42,8 +42,8 @@ func limitOf(m mark, holdDeadline uint64) lease {
 
 // left returns the milliseconds for which a caller may rely on a lease, counted from when it sent its
 // request. The result is measured from the request's arrival, which is later, so it errs on the safe
-// side. It is divided by rho, because the caller's clock may run slower than the leader's by that
-// factor.
+// side. It is divided by rho, the bound on the ratio of clock rates, because the caller's clock may run
+// slower than the leader's by that factor.
 func (h *Handler) left(c *call, until lease) (int64, error) {
 	rho, err := h.rho(c)
 	if err != nil {

@@ -10,8 +10,9 @@ import (
 	"dlm/internal/memberid"
 )
 
-// Fields that `dlm -o json` also prints have the same names here. Durations are in seconds of cluster
-// time.
+// This file has the JSON forms of locks, sessions, files, members and the server's status, and most of
+// their endpoints. Fields that `dlm -o json` also prints have the same names here. Durations are in
+// seconds of cluster time.
 
 type pageIn struct {
 	Prefix string `json:"prefix" doc:"Return only names with this prefix."`

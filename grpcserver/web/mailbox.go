@@ -13,21 +13,23 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// A mailbox serves the batches of one client over one stream to the node, and keeps the results of
-// its queued acquires until a poll collects them. It exists only in the leader's memory and may end
-// at any time. The client then repeats its acquires, which keep their places.
+// A mailbox serves one client's batches (POST /v1/batch, see batch.go) over one stream to the node, and
+// keeps the results of its queued acquires until a poll collects them. It exists only in the leader's
+// memory and may end at any time. The client then repeats its acquires, which keep their places in the
+// queues.
 //
-// A mailbox whose client has gone abandons the acquires whose outcome the client cannot know. That
-// never takes a lock from a holder, for three reasons:
-//   - The mailbox saw the acquire in the queue, so no earlier mailbox or leader has told its grant.
-//   - A client has one mailbox at a time, and Forget ends it before another leader can be followed
-//     by this one again.
+// A mailbox whose client has gone abandons the acquires whose outcome the client cannot know: they leave
+// their queues, or release their locks if they were granted. That never takes a lock from a client that
+// knows it holds it, for three reasons:
+//   - The mailbox saw the acquire in the queue, so no earlier mailbox or leader has reported its grant.
+//   - A client has one mailbox at a time, and Handler.Forget ends it before a later election
+//     makes this server the leader again.
 //   - Once the node has the abandonment, it replays the grant to nobody.
 
 const (
 	// hangUpGrace is how long a client may take to reconnect before it counts as dead.
 	hangUpGrace = 2 * time.Second
-	// silenceGrace is the same for a client whose last request ended normally.
+	// silenceGrace replaces hangUpGrace if the client's last request ended normally.
 	silenceGrace = 10 * time.Second
 	// maxUncollected bounds the results that a mailbox keeps for a client that does not poll. Here
 	// and in a poll's response, a result counts once for each of its locks, and for each KiB of its
@@ -67,6 +69,8 @@ type lockNames struct {
 	also  []string
 }
 
+// copyInBatch is the position of a request in a batch that waits for its result. A request that the
+// client has repeated can be in several batches.
 type copyInBatch struct {
 	batch *submission
 	index int
@@ -86,7 +90,7 @@ type mailbox struct {
 	principal  string
 	stream     Stream
 	ending     chan struct{} // closed when the mailbox takes no more requests
-	gone       chan struct{} // closed when a successor may start
+	gone       chan struct{} // closed when the client may get a new mailbox
 
 	mu       sync.Mutex
 	ended    bool
@@ -96,8 +100,8 @@ type mailbox struct {
 	pending  map[requestID]*unanswered
 	// untold has the acquires that were seen in a queue, and whose grant no response has carried.
 	untold       map[requestID]*dlmv1.Request
-	late         []lateResult
-	lateLocks    int           // the sum of their locks
+	late         []lateResult  // results of queued acquires, until a poll acknowledges them
+	lateLocks    int           // the sum of locks() over late
 	acknowledged uint64        // the number of results before late
 	arrival      chan struct{} // closed and replaced when late grows
 }
@@ -159,7 +163,7 @@ func (t *mailboxes) find(c *call, h *Handler, client, principal string) (*mailbo
 	return t.add(m, stream), nil
 }
 
-// add stores a new mailbox, unless a concurrent request was faster. It returns the one that counts.
+// add stores a new mailbox, unless a concurrent request was faster. It returns the stored one.
 func (t *mailboxes) add(m *mailbox, stream Stream) *mailbox {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -17,7 +17,7 @@ type listLimit struct {
 	most, bytes int
 }
 
-// copies is how often an element is in memory: as it is decoded, and translated to protobuf.
+// copies is how often an element is in memory: once as decoded JSON, and once as protobuf.
 const copies = 2
 
 var listLimits = []listLimit{

@@ -20,7 +20,8 @@ type namedSlot struct {
 	Dirty bool `json:"dirty" doc:"True unless the last holder released the slot as clean, and it has since been neither enabled nor given other attributes. A hold has the mark from before its grant."`
 }
 
-// attributes becomes an object only when it is written. Until then it shares the lock table's text.
+// attributes holds a slot's attributes in the lock table's text form, without copying them. They become
+// a JSON object only when the response is written.
 type attributes inventory.Attributes
 
 // MarshalJSON implements json.Marshaler.

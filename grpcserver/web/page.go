@@ -20,8 +20,9 @@ var pageTypes = map[string]string{
 	".js":   "text/javascript; charset=utf-8",
 }
 
-// pagePolicy is the second defense: the page inserts users' text only as text. With this policy the
-// browser would not parse it as markup, run it, or let it reach another server.
+// pagePolicy is the page's Content-Security-Policy, a second defense against script injection. The first
+// is that the page inserts users' text only as text. Even if it did not, the browser would not parse
+// that text as markup, run it, or let it reach another server.
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 

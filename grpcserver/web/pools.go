@@ -80,7 +80,8 @@ type poolsOut struct {
 	Next  string      `json:"next,omitempty" doc:"Present if there are more results. Pass it as after to get the next page."`
 }
 
-// pageSlots ends a page early. The lock table measures held slots as ranges, but JSON lists each one.
+// pageSlots is the number of listed slots at which a page of pools ends early. The lock table's own size
+// limit is not enough, because it counts ranges of slots, while JSON lists each slot.
 const pageSlots = 16_000
 
 type poolsIn struct {
@@ -153,7 +154,7 @@ type poolChangeIn struct {
 	By string `json:"by" doc:"Requester's name, for the server's log and for a disabled slot. Defaults to the caller's user agent and address."`
 }
 
-// A size and a slot are pointers, so that a forgotten field neither pauses a pool nor disables slot 0.
+// setPoolIn has Size as a pointer, so that a missing field is an error, and does not pause the pool.
 type setPoolIn struct {
 	Size *number `json:"size" required:"true" doc:"Number of slots, up to 1000. 0 pauses the pool."`
 	poolChangeIn

@@ -5,7 +5,8 @@ import (
 	"dlm/internal/holdend"
 )
 
-// This file describes disabled slots, and adds and removes their reasons.
+// This file has the endpoints that disable and enable a pool's slots. A slot is disabled for as long as
+// it has at least one reason: a text that says why.
 
 type disabledSlot struct {
 	Slot     uint64 `json:"slot" doc:"Slot number. It may lie beyond the size."`
@@ -36,7 +37,8 @@ func disabledSlotOf(d *dlmv1.DisabledSlot) disabledSlot {
 	return v
 }
 
-// poolInLock is poolOf for the description of a lock, whose disabled slots have only their numbers.
+// poolInLock converts a pool for the description of its lock, where disabled slots have only their
+// numbers.
 func poolInLock(p *dlmv1.PoolInfo) *poolInfo {
 	v := poolOf(p)
 	for i := range p.GetDisabled() {
@@ -45,7 +47,8 @@ func poolInLock(p *dlmv1.PoolInfo) *poolInfo {
 	return v
 }
 
-// A slot and a selector are pointers, so that a forgotten field or an empty variable changes no slot.
+// slotIn chooses slots. Slot and Select are pointers, so that a missing field does not mean slot 0, and
+// an empty selector, as from an unset shell variable, can be refused.
 type slotIn struct {
 	Slot   *number   `json:"slot" doc:"Slot number, from 0 to 999. Unless the pool is named, it may lie beyond the size. Required unless another field chooses the slots."`
 	Slots  []*number `json:"slots" doc:"Instead of slot: the numbers of several slots, which all change at once. It needs the feature named_slots."`

@@ -8,23 +8,24 @@ import (
 )
 
 const (
-	// searchInterval is how long a result is reused.
+	// searchInterval is how long the result of a deadlock search is reused.
 	searchInterval = 3 * time.Second
-	// searchPatience is how long a request waits for its turn. After that it takes a result of up to
-	// searchLifetime, or none.
+	// searchPatience is how long a request waits to start its own search. After that it takes an earlier
+	// result that is at most searchLifetime old, or none.
 	searchPatience = time.Second
 	searchLifetime = 15 * time.Second
-	// restFactor keeps all searches together to a tenth of the time. maxRest is for a search that took
-	// long because the cluster did not answer.
+	// After a search, the next one waits restFactor times as long as it took, so searches use at most a
+	// tenth of the time. maxRest caps that pause, for a search that was slow because the cluster did not
+	// answer.
 	restFactor = 9
 	maxRest    = 2 * time.Second
 )
 
-// sharedSearches bounds the work of deadlock searches, however many pages are open. A result is a
-// function of the readable locks, so callers share it if they may read exactly the same names. One
+// sharedSearches bounds the work of deadlock searches, however many browsers show the web page. A result
+// is a function of the readable locks, so callers share it if they may read exactly the same names. One
 // search runs at a time, and only within a request.
 type sharedSearches struct {
-	turn    chan struct{} // is full during a search and the rest after it
+	turn    chan struct{} // a semaphore, held during a search and the pause after it
 	results sync.Map      // of *datedSearch, by the readable names
 }
 

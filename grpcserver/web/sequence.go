@@ -8,7 +8,7 @@ import (
 	"dlm/grpcserver/web/internal/numbering"
 )
 
-// This file adapts package numbering to the handlers' sessions, marks and errors.
+// This file adapts package numbering to the handlers' sessions, clock samples (mark) and errors.
 
 func newNumbers(o Options) *numbering.Numbers {
 	call := func(ctx context.Context, r *dlmv1.Request) (*dlmv1.Answer, error) { return o.Calls.Call(ctx, r) }
@@ -18,8 +18,8 @@ func newNumbers(o Options) *numbering.Numbers {
 	})
 }
 
-// Forget discards the cached sequence numbers and the mailboxes. Call it when this server loses
-// leadership, before it can lead again.
+// Forget discards the cached sequence numbers and the state of batch clients (mailbox.go). Call it when
+// this server loses leadership, before it can lead again.
 func (h *Handler) Forget() {
 	h.mailboxes.endAll()
 	h.numbers.Forget()
@@ -46,7 +46,8 @@ func (h *Handler) renew(ctx context.Context, s session) (mark, *dlmv1.Answer, er
 	return mark{sent, a.GetStamp()}, a, err
 }
 
-// following returns the sequence number for the response to a request that has taken effect.
+// following returns a sequence number for the caller's next request, to put in the response to a request
+// that has taken effect. used is the number that this request had from the caller, or 0.
 func (h *Handler) following(ctx context.Context, s session, used number) (uint64, error) {
 	n, err := h.numbers.Offer(ctx, s.identity())
 	if used == 0 || !undecided(err) {

@@ -91,7 +91,8 @@ func (h *Handler) open(c *call, ttl *span, label string, p purpose) (session, le
 	return s, leaseOf(mark{began, a.GetStamp()}, a.GetSessionDeadline(), 0), nil
 }
 
-// sendOpen opens a session. A default label is cut to the cluster's limit, so that it never fails.
+// sendOpen opens a session. If the caller has given no label, the default one is cut to the cluster's
+// limit, so that its length cannot make the request fail.
 func (h *Handler) sendOpen(c *call, key []byte, ttl *span, label string) (*dlmv1.Answer, error) {
 	send := func(label string) (*dlmv1.Answer, error) {
 		op := &dlmv1.Open{Key: key, TtlNanos: ttl.nanos(), Label: label}

@@ -31,8 +31,10 @@ func (s slotSearch) finds(r *dlmv1.SlotRange) bool {
 	return !slices.ContainsFunc(s.words, func(word string) bool { return !s.hasWord(slot, word) })
 }
 
-// hasWord takes only a whole key, because a part of one would find nearly every slot. Beside other
-// words a number must be whole too, or "android 13" would find the Android 12 in "galaxy-131".
+// hasWord reports whether the word is in the slot's name or in an attribute's value, or equals an
+// attribute's key. A part of a key does not count, because it would find nearly every slot. In a search
+// of several words, a number must match a whole number, or "android 13" would find an Android 12 phone
+// named "galaxy-131".
 func (s slotSearch) hasWord(slot inventory.Slot, word string) bool {
 	has := contains
 	if len(s.words) > 1 && strings.Trim(word, digits) == "" {

@@ -1,5 +1,5 @@
-// Package audit logs what the lock table's events do not show: refusals, and the administrative
-// actions that bypass the replicated log. Every line has the attribute audit.
+// Package audit logs what the lock table's events do not show: refusals, and the administrative actions
+// that bypass the replicated log. Every line has an attribute named "audit".
 //
 // Refusals cost a client nothing, so their rate is limited. Each principal and each kind of failed
 // authentication has a limit of its own: one client's flood does not hide another's refusal.
@@ -30,7 +30,8 @@ const (
 	// An authenticated client gets this many lines, and then one every principalEvery.
 	principalBurst = 1000
 	principalEvery = 100 * time.Millisecond
-	// Beyond these numbers of limits, all others share one.
+	// mostPrincipals and mostFailures bound the rate limiters in a map. Once it is full, all further
+	// keys share one limiter.
 	mostPrincipals = 4096
 	mostFailures   = 32
 	// mostText bounds text that a client has chosen, in bytes.
@@ -69,7 +70,7 @@ func (a *Log) Refused(kind, text, caller string, args ...any) {
 	}
 	key := caller
 	if name, _ := core.SplitCaller(caller); acl.IsWorkload(name) {
-		key = name // a workload can get any number of tokens
+		key = name // a workload (a client with a JWT) can get any number of JWTs
 	}
 	limit := a.limit(a.principals, mostPrincipals, key, burst, every)
 	limit.Warn(a.log, text, append(append([]any{"audit", kind}, principal(caller)...), args...)...)
@@ -80,8 +81,9 @@ func (a *Log) Denied(caller, why string) {
 	a.Refused("denied", "permission denied", caller, "why", Clip(why))
 }
 
-// TokenRefused logs that a JWT was not accepted for new work. Its client retries for as long as that
-// lasts, so each subject gets one line a minute, apart from the limit on its other refusals.
+// TokenRefused logs that a JWT may not start new work, such as an acquire, although it may still renew
+// and release. The client keeps retrying, so each subject gets one such line a minute. That limit is
+// separate from the limit on the subject's other refusals.
 func (a *Log) TokenRefused(caller, why string) {
 	subject, _ := core.SplitCaller(caller)
 	args := append([]any{"audit", "unverified"}, principal(caller)...)
@@ -95,7 +97,8 @@ func (a *Log) Rejected(from, why string) {
 	a.limit(a.failures, mostFailures, causeOf(why), 0, 0).Warn(a.log, "client rejected", "audit", "rejected", "from", from, "why", why)
 }
 
-// details matches what differs between refusals of JWTs for one cause: dates, workloads and claims.
+// details matches the parts that vary among JWT refusals with the same cause: dates, client names and
+// claims. causeOf removes them, so that such refusals share a rate limiter.
 var details = regexp.MustCompile(`(the token[^"\d]*|"@oidc:).*`)
 
 func causeOf(why string) string { return details.ReplaceAllString(why, "$1") }

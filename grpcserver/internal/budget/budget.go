@@ -1,10 +1,11 @@
 // Package budget limits the memory of large requests and responses while they are in transit.
 //
 // A large message needs a [Reservation]. It may keep that for any time while nobody else needs the
-// memory. Otherwise the reservation is evicted once it is overdue.
+// memory. Otherwise the reservation is evicted once it is overdue, which usually means that its
+// connection is too slow (overdue.go).
 //
-// Reservations are granted in order of arrival, but half of a budget is kept for connections that
-// have none. So a slow client cannot fill a budget by making many calls at once.
+// Reservations are granted in order of arrival, but half of a budget is kept for connections that have
+// no reservation yet. So a slow client cannot fill a budget by making many calls at once.
 package budget
 
 import (
@@ -19,7 +20,7 @@ type Budget struct {
 
 	mu      sync.Mutex
 	used    int            // by the granted reservations; at most size
-	granted map[Conn]int   // how many of those each connection has
+	granted map[Conn]int   // how many granted reservations each connection has
 	queue   []*Reservation // waiting
 	overdue []*Reservation // empty unless queue is empty
 }
@@ -81,7 +82,8 @@ func (b *Budget) Reserve(ctx context.Context, conn Conn, bytes int) (*Reservatio
 	}
 }
 
-// grantNow grants a reservation that need not wait, if necessary at the cost of overdue ones.
+// grantNow grants r if it need not wait, and reports whether it did. It evicts overdue reservations to
+// make room.
 func (b *Budget) grantNow(r *Reservation) bool {
 	if !b.makeRoom(r, r.bytes) {
 		return false
@@ -111,7 +113,7 @@ func (b *Budget) fits(r *Reservation, more int) bool {
 	return b.used+more <= b.size/2
 }
 
-// isSole reports whether the reservation's connection has been granted no other.
+// isSole reports whether the reservation's connection holds no other granted reservation.
 func (r *Reservation) isSole() bool {
 	others := r.budget.granted[r.conn]
 	if r.active {
@@ -128,7 +130,7 @@ func (b *Budget) grant(r *Reservation) {
 
 func (b *Budget) evict(r *Reservation) {
 	if free := r.limit.evict; free != nil {
-		go free() // the caller may hold a lock that it needs
+		go free() // the caller may hold a mutex that free needs
 	}
 	b.release(r)
 }

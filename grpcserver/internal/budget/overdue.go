@@ -2,6 +2,9 @@ package budget
 
 import "time"
 
+// This file decides when a reservation is overdue: its transfer is too slow, or it has been held for too
+// long. An overdue reservation is evicted as soon as another message needs the memory.
+
 const (
 	// minRate is the rate, in bytes per second, at which a transfer never becomes overdue.
 	minRate = 32 << 10
@@ -10,9 +13,10 @@ const (
 	// maxCredit limits the time that a connection earns by exceeding minRate. It covers a client that
 	// reads a page of a file at once, and then processes it at minRate.
 	maxCredit = 8 * time.Second
-	// arrivalGrace replaces grace for a message that keeps nobody waiting.
+	// arrivalGrace is the fixed part of ArrivalTime.
 	arrivalGrace = 30 * time.Second
-	// socketBytes is how much the kernel may have to send before it takes more of a response.
+	// socketBytes is the assumed size of a socket's send buffer, which may have to drain before a write
+	// proceeds.
 	socketBytes = 4 << 20
 
 	checkEvery = time.Second
@@ -20,10 +24,11 @@ const (
 
 func atMinRate(bytes int64) time.Duration { return time.Duration(bytes) * time.Second / minRate }
 
-// ArrivalTime is how long a request may take even if nobody waits. That is 158 s for 4 MiB.
+// ArrivalTime is the timeout for receiving a request of this size, which applies even if nobody waits
+// for memory. It is 158 s for 4 MiB.
 func ArrivalTime(bytes int64) time.Duration { return arrivalGrace + atMinRate(bytes) }
 
-// SendTime is the same for a write of a large response.
+// SendTime is the timeout for writing a response of this size.
 func SendTime(bytes int) time.Duration { return ArrivalTime(int64(bytes) + socketBytes) }
 
 // Conn is the connection that carries a message. Its rate counts instead of the message's, because
@@ -39,7 +44,7 @@ type Conn interface {
 type limit struct {
 	isOverdue func() bool // called every checkEvery
 	evict     func()      // frees the memory; may be nil
-	detach    func() bool // from the connection; may be nil
+	detach    func() bool // cancels the callback of Conn.AfterClose; may be nil
 	timer     *time.Timer
 	listed    bool // in Budget.overdue
 }
@@ -64,7 +69,7 @@ type progress struct {
 	conn    Conn
 	counted int64     // bytes already credited to due
 	due     time.Time // when it falls behind, unless it transfers more
-	last    time.Time // the end for a call that has stalled on a busy connection
+	last    time.Time // overdue from then on, even if other calls keep conn busy
 }
 
 func (p *progress) isBehind() bool {

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// answerTime is how long a decoded request keeps its reservation before that becomes overdue. The
-// request may wait in a lock's queue for days. From then on, the node's own limit on pending requests
-// covers it.
+// answerTime is how long a decoded request keeps its reservation before the reservation becomes overdue
+// and may be evicted. The request may wait in a lock's queue for days. After an eviction, the node's own
+// limit on pending requests bounds its memory.
 const answerTime = 2 * time.Second
 
 // firstPiece is the least that is reserved for a message that arrives in pieces.
@@ -32,9 +32,9 @@ type Source struct {
 // Receive reads a request of at most length bytes. It returns what has arrived, and the error that
 // ended it early, such as io.EOF.
 //
-// The request is charged as it grows, so a slow or stalled one costs at most twice what it has sent.
-// It never waits to grow, because two requests could wait for each other. If it cannot grow to some
-// size, Receive calls overflow, which reserves at least that size in another budget or fails.
+// The reservation grows as the bytes arrive, so a slow or stalled request reserves at most twice what it
+// has sent. It never waits to grow, because two requests could wait for each other. If it cannot grow to
+// some size, Receive calls overflow, which reserves at least that size in another budget or fails.
 func (q *Request) Receive(s *Set, from Source, length int, overflow func(size int) (*Reservation, error)) (b []byte, err error) {
 	for len(b) < length && err == nil {
 		size := nextSize(len(b), length)
@@ -61,8 +61,9 @@ func (q *Request) ReceiveAtOnce(s *Set, from Source, length int) ([]byte, error)
 	return b, q.arrived(err)
 }
 
-// ReceiveExactly is for a request whose length is known. If it cannot grow, reserve may wait for a
-// reservation of that length.
+// ReceiveExactly reads a request of exactly length bytes: at once if memory is plentiful, and otherwise
+// in growing pieces. If the reservation cannot grow, it calls reserve, which may wait for a reservation
+// of the whole length.
 func (q *Request) ReceiveExactly(s *Set, from Source, length int, reserve func() (*Reservation, error)) ([]byte, error) {
 	if b, err := q.ReceiveAtOnce(s, from, length); b != nil {
 		return b, err
@@ -79,7 +80,7 @@ func nextSize(have, length int) int {
 	return size
 }
 
-// grow reports whether the request has a reservation of the size, or gets one without waiting.
+// grow reports whether the request has a reservation of size bytes, or gets one without waiting.
 func (q *Request) grow(s *Set, from Source, size int) bool {
 	switch {
 	case q.Bytes == nil:
@@ -92,8 +93,8 @@ func (q *Request) grow(s *Set, from Source, size int) bool {
 	return q.Bytes.bytes >= min(size, q.Bytes.budget.size)
 }
 
-// moveTo replaces the reservation. The wait for the new one is not the client's fault, so the old one
-// cannot become overdue meanwhile.
+// moveTo replaces the reservation with one from overflow. Waiting for that is not the client's fault, so
+// the old reservation cannot become overdue meanwhile.
 func (q *Request) moveTo(overflow func(size int) (*Reservation, error), size int) error {
 	if q.Bytes != nil && !q.Bytes.setLimit(nil) {
 		return ErrSlow
@@ -115,7 +116,7 @@ func (q *Request) arrived(err error) error {
 	return err
 }
 
-// extend reads until b has the size, or r fails.
+// extend reads from r until b has size bytes, or r fails.
 func extend(b []byte, r io.Reader, size int) ([]byte, error) {
 	grown := make([]byte, size)
 	n := copy(grown, b)
@@ -129,7 +130,8 @@ func extend(b []byte, r io.Reader, size int) ([]byte, error) {
 	return grown, nil
 }
 
-// Decoded says that the request now waits only for its answer.
+// Decoded records that the request now waits only for its answer. Its reservations become overdue after
+// answerTime.
 func (q *Request) Decoded() {
 	q.Bytes.expireAfter(answerTime)
 	q.Lists.expireAfter(answerTime)

@@ -54,7 +54,7 @@ func (d *Dir) Open() (err error) {
 	return err
 }
 
-// Origin says where a new store gets its state from.
+// Origin says whether a new store joins an existing cluster or begins a new one.
 type Origin struct {
 	// Cluster is the ID of the cluster to join, or nil for a new one.
 	Cluster []byte
@@ -117,7 +117,8 @@ func (d *Dir) KeepStart(start uint64) error {
 	return d.Store.SetStart(start)
 }
 
-// wallMillis sets the first token of a new or restored cluster.
+// wallMillis returns the Unix time in milliseconds from which a new or restored cluster derives its
+// first token.
 func wallMillis(wall time.Time) uint64 { return core.PlausibleMillis(wall.UnixMilli()) }
 
 // Close releases the directory. No disk task may be running.
@@ -145,5 +146,6 @@ type Config struct {
 	Date   func() time.Time
 }
 
-// FirstToken is where the token counter of a cluster starts that is created at the given time.
+// FirstToken returns the initial value of the token counter for a cluster that is created at the given
+// time.
 func FirstToken(now time.Time) uint64 { return core.FirstToken(wallMillis(now)) }

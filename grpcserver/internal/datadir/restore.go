@@ -35,14 +35,15 @@ func Restore(dir string, owner osfs.Owner, r *backup.Reader, how core.Rebirth, n
 	if err != nil {
 		return cluster, 0, err
 	}
-	// The new cluster may start at any site.
+	// Remove the file that binds the directory to a server's --site: the new cluster may start at any.
 	if err := os.Remove(filepath.Join(dir, osfs.SiteName)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return cluster, 0, err
 	}
 	return id.ClusterID, c.LastToken() + 1, owner.Give(dir)
 }
 
-// Replace renames dir to old, and puts the directory made in its place.
+// Replace moves the new directory at the path made to dir. The former contents of dir move to the path
+// old.
 func Replace(made, dir, old string) error {
 	if err := exchange(made, dir); err != nil {
 		return errors.Join(fmt.Errorf("cannot replace %s with the new cluster: recover into another directory: %w", dir, err), os.RemoveAll(made))

@@ -1,6 +1,6 @@
-// Package eventlog logs the events of locks and sessions, so that they can be followed by name, token
-// or session. Ordinary events have the level debug, and losses the level info. Administrative actions
-// have the level warn, and the attribute audit.
+// Package eventlog logs the events of locks and sessions, so that they can be followed by name, token or
+// session. Ordinary events have the level debug, and losses the level info. Administrative actions have
+// the level warn, and an attribute named "audit".
 package eventlog
 
 import (
@@ -55,7 +55,8 @@ var messages = map[core.EventKind]string{
 	core.EventTokenRevoked: "access token revoked",
 }
 
-// audits are the values of the attribute audit, other than "revoke".
+// audits gives the value of the "audit" attribute for each administrative event. The default is
+// "revoke".
 var audits = map[core.EventKind]string{
 	core.EventRights: "rights", core.EventLimits: "limits", core.EventTokenAdded: "token", core.EventTokenRevoked: "token",
 	core.EventPool: "pool",

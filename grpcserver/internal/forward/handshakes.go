@@ -15,9 +15,9 @@ const (
 	// firstHandshakes is the limit until a handshake has been timed.
 	firstHandshakes = 64
 	maxHandshakes   = 1024
-	// handshakeEvery is the target interval between handshakes. The limit is the duration of the
-	// fastest handshake divided by it. So a distant leader gets more handshakes at once, and a busy one
-	// does not.
+	// handshakeEvery is the target interval between handshakes. The limit on concurrent handshakes is
+	// the duration of the fastest one divided by this interval. So a distant leader gets more handshakes
+	// at once, and a busy one does not.
 	handshakeEvery = time.Millisecond
 )
 

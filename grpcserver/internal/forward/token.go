@@ -18,17 +18,17 @@ import (
 	"dlm/wire"
 )
 
-// Without TLS a follower forwards in plaintext, and an access token must not travel to another
-// machine that way. The raw TCP transport announces a token in its preface. HTTP and gRPC can carry
-// one in any request, so their bytes are scanned before they are forwarded.
+// Without TLS a follower forwards in plaintext, and an access token must not travel to another machine
+// that way. The raw TCP transport announces an access token in its preface. HTTP and gRPC can carry one
+// in any request, so their bytes are scanned before they are forwarded.
 
 var errTokenStays = status.Error(codes.Unauthenticated,
 	"this server refuses the client's access token: it is not the leader, and the connection to the leader is not encrypted, "+
 		"so the token could be intercepted. Connect to the leader from the leader's machine, or start the servers with --tls-cert, --tls-key and --tls-client-ca")
 
-// tokenSigns are the beginnings of an authorization header with an access token: as lower-case
-// text, and Huffman-coded by HTTP/2. The code of "Bearer dlm_" fills whole bytes. That of "bearer
-// dlm_" shares a bit with the next letter, so it has two forms.
+// tokenSigns are the byte patterns that begin an authorization header with an access token: as
+// lower-case text, and Huffman-coded by HTTP/2. The code of "Bearer dlm_" fills whole bytes. That of
+// "bearer dlm_" shares a bit with the next letter, so it has two forms.
 var tokenSigns = [][]byte{
 	[]byte(listener.Bearer + wire.TokenPrefix),
 	[]byte("\xba\x51\xd8\x5b\x14\x92\x8a\x62"),
@@ -39,7 +39,7 @@ var tokenSigns = [][]byte{
 // tokenless reads from a client, and fails instead of returning an access token.
 type tokenless struct {
 	io.Reader
-	last []byte // the end of the previous read, in case a sign spans two reads
+	last []byte // the end of the previous read, in case a pattern spans two reads
 }
 
 func (t *tokenless) Read(b []byte) (int, error) {

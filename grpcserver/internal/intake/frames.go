@@ -37,16 +37,18 @@ const (
 	// partItems limits the requests and reads that are decoded together. An empty one has two bytes,
 	// and takes more than a hundred in memory.
 	partItems = 512
-	// tinyFrame is the size up to which a frame is not worth measuring.
+	// tinyFrame is the size up to which a frame is decoded without first counting the elements of its
+	// lists.
 	tinyFrame = 512
 
-	// A stream waits for memory for at most patience in each period, because its client's renewals are
-	// behind the request that waits. After that, large requests are skipped and refused.
+	// A stream waits for memory for at most 250 ms (patience) in each second (period), because its
+	// client's renewals queue up behind the waiting request. Once that time is used up, large requests
+	// are skipped and refused.
 	patience = 250 * time.Millisecond
 	period   = time.Second
 )
 
-// frameLayout has the layouts of a frame's items: its requests and its reads.
+// frameLayout says where the lists are in a frame's items. An item is a request or a read.
 var frameLayout = sync.OnceValue(func() layout {
 	return layoutOf((*dlmv1.ClientFrame)(nil).ProtoReflect().Descriptor())
 })
@@ -113,8 +115,8 @@ func (s *Frames) deliverWhole(b []byte) (done int, err error) {
 	}
 }
 
-// nextPart returns the size and the lists of the items that are to be decoded together. An item with
-// large lists is a part of its own.
+// nextPart chooses the leading items of b that are to be decoded together. It returns their size and the
+// totals of their lists. An item with large lists is a part of its own.
 func nextPart(b []byte) (size int, all lists) {
 	for items := 0; items < partItems && all.bytes <= budget.SmallLists; items++ {
 		f, ok := firstField(b[size:])
@@ -188,7 +190,8 @@ func (s *Frames) pass(f *dlmv1.ClientFrame, refused *Refusal) error {
 	return nil
 }
 
-// reserve fails with errNoMemory if the stream's patience is used up.
+// reserve reserves bytes in b. It fails with errNoMemory once the stream has used up its waiting time
+// for this period.
 func (s *Frames) reserve(b *budget.Budget, bytes int) (*budget.Reservation, error) {
 	if reservation := b.TryReserve(s.Conn, bytes); reservation != nil {
 		return reservation, nil

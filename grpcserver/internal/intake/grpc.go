@@ -13,8 +13,9 @@ import (
 	"dlm/grpcserver/internal/budget"
 )
 
-// StreamWindow is how much a client may send in an RPC before the server reads it. A smaller window
-// would keep a distant client's renewals behind its appends for several round trips.
+// StreamWindow is gRPC's flow-control window: how much a client may send in an RPC before the server
+// reads it. A smaller window would keep a distant client's renewals behind its appends for several round
+// trips.
 const StreamWindow = 1 << 20
 
 // RPC reads the messages of one gRPC call or stream.
@@ -24,8 +25,8 @@ type RPC struct {
 	header [5]byte
 }
 
-// NewRPC returns the reader of a handler's RPC, which accepts messages of up to most bytes. Its error
-// says why the caller has to use RecvMsg instead.
+// NewRPC returns a reader for the RPC whose handler got ctx. The parameter most limits a message's size.
+// The error says why the caller has to use RecvMsg instead.
 func NewRPC(ctx context.Context, conn budget.Conn, most int) (*RPC, error) {
 	stream, err := byteStreamOf(ctx)
 	if err != nil {
@@ -65,10 +66,11 @@ func (r *RPC) Frame(frames *Frames) error {
 	return frames.Decode(b)
 }
 
-// largeFrame reads a frame that fills the window at once, if memory is plentiful. gRPC extends the
-// window only for such a read, which saves a distant client round trips.
+// largeFrame passes a large frame to frames. If the frame nearly fills the flow-control window and
+// memory is plentiful, it uses a single read. gRPC extends the window only for such a read, which saves
+// a distant client round trips. Otherwise the frame is decoded in parts as it arrives.
 func (r *RPC) largeFrame(frames *Frames, length int) error {
-	if length <= StreamWindow*3/4 { // the rest may be unacknowledged
+	if length <= StreamWindow*3/4 { // gRPC may not have reopened the last quarter yet
 		return frames.Stream(r, length)
 	}
 	var reserved budget.Request
@@ -133,8 +135,9 @@ func (r *RPC) receive(ctx context.Context, budgets *budget.Set, reserved *budget
 	})
 }
 
-// await reserves bytes in b for a call whose request has the length. Only some calls may wait, because
-// gRPC buffers up to a window of each.
+// await reserves bytes in b, and waits if necessary. length is the size of the call's request. gRPC
+// buffers up to StreamWindow bytes of each waiting call, so waiting needs a reservation too. Without
+// one, await fails with errNoMemory.
 func (r *RPC) await(ctx context.Context, budgets *budget.Set, length int, b *budget.Budget, bytes int) (*budget.Reservation, error) {
 	if reservation := b.TryReserve(r.Conn, bytes); reservation != nil {
 		return reservation, nil

@@ -40,8 +40,8 @@ func byteStreamOf(ctx context.Context) (byteStream, error) {
 	return byteStream{stream}, nil
 }
 
-// Read fills b, and opens the client's window for that many bytes. After the client's last byte it
-// returns io.EOF.
+// Read fills b, and extends the client's flow-control window by that many bytes. After the client's last
+// byte it returns io.EOF.
 func (s byteStream) Read(b []byte) (int, error) {
 	if err := s.stream.ReadMessageHeader(b); err != nil {
 		return 0, err

@@ -19,8 +19,10 @@ const (
 	openKey         = 1
 )
 
-// identify returns a frame with what identifies the item that begins in head. Encoders write those
-// fields first. If one does not, its client ignores the refusal, and retries after a timeout.
+// identify makes a stand-in for a request or read that is refused without being decoded. head is the
+// beginning of its encoding. The returned frame has only the fields by which the client recognizes the
+// refusal. Encoders write those fields first. If an encoder does not, its client ignores the refusal,
+// and retries after a timeout.
 func identify(head []byte) *dlmv1.ClientFrame {
 	if read := valueOf(head, frameReads); read != nil {
 		return &dlmv1.ClientFrame{Reads: []*dlmv1.Read{{Id: numberOf(read, readID)}}}

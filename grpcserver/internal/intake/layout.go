@@ -9,13 +9,13 @@ import (
 )
 
 // A layout says which fields of a message type are lists or contain lists. Its index is the field
-// number. It is empty for a type without lists. A lookup in a descriptor costs about as much as
-// decoding the field.
+// number. It is empty for a type without lists. It replaces lookups in the protobuf descriptor, each of
+// which costs about as much as decoding the field.
 type layout []fieldLayout
 
 type fieldLayout struct {
 	elementBytes int    // zero unless the field is a list
-	numbers      bool   // one value may have many elements
+	numbers      bool   // a list of numbers, which may be packed into one value
 	inner        layout // of the field's message type
 }
 
@@ -31,7 +31,7 @@ func (l layout) field(number protoreflect.FieldNumber) fieldLayout {
 // layouts caches the results of layoutOf.
 var layouts sync.Map
 
-// layoutOf requires a type that does not contain itself.
+// layoutOf returns the layout of a message type. The type must not contain itself.
 func layoutOf(message protoreflect.MessageDescriptor) layout {
 	if cached, ok := layouts.Load(message); ok {
 		return cached.(layout)

@@ -8,15 +8,16 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 )
 
-// maxElements is the most that the longest lists of a request may have together: its awaited numbers
-// and the holds of a Close.
+// maxElements bounds the elements of all lists in one request. The longest valid lists are
+// Request.awaited and the holds of a Close, which may occur together.
 const maxElements = 2 * dlmv1.MaxCloseHolds
 
-// lists is a count of the elements in the lists of an encoded message.
+// lists counts the elements in the lists of an encoded message, and the bytes that they take once
+// decoded.
 type lists struct{ elements, bytes int }
 
-// measure counts without decoding. It stops above maxElements, and at a malformed field, which the
-// decoder then reports.
+// measure adds the lists of the encoded message b to the totals, without decoding it. It stops above
+// maxElements, and at a malformed field, which the decoder then reports.
 func (l *lists) measure(b []byte, of layout) {
 	for b = of.skipPlain(b); len(b) > 0 && l.elements <= maxElements; b = of.skipPlain(b) {
 		f, ok := firstField(b)
@@ -28,8 +29,8 @@ func (l *lists) measure(b []byte, of layout) {
 	}
 }
 
-// skipPlain skips leading numbers and short texts that are not in lists. Most fields are such, and
-// firstField would take several times as long for them.
+// skipPlain skips the leading fields of b that are single integers or short strings. Most fields are of
+// these kinds, and firstField would take several times as long for them.
 func (l layout) skipPlain(b []byte) (rest []byte) {
 	if l == nil {
 		return nil

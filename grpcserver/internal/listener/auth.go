@@ -17,10 +17,10 @@ import (
 )
 
 // Instead of a certificate a client may send an access token: after the preface on the raw TCP
-// transport, and as "authorization: Bearer TOKEN" in each gRPC or HTTP request. A token takes
-// precedence over a certificate. The leader looks its hash up in the permissions. An unknown token
-// is refused here and never reaches the log; what a revoked one may still do is decided by the lock
-// table. A JWT travels in the same way (jwt.go).
+// transport, and as "authorization: Bearer TOKEN" in each gRPC or HTTP request. In this file, "token"
+// means such a credential. A token takes precedence over a certificate. The leader looks its hash up in
+// the permissions. An unknown token is refused here and never reaches the log; what a revoked one may
+// still do is decided by the lock table. A JWT travels in the same way (jwt.go).
 
 // Bearer begins an authorization header, in lower case.
 const Bearer = "bearer "
@@ -37,7 +37,7 @@ var (
 var errNoCertificate = status.Error(codes.Unauthenticated,
 	"this server refuses the client: the client presented no certificate; use dlm --cert and --key, or an access token with --token-file")
 
-// Identity is who sends a request.
+// Identity describes the sender of a request.
 type Identity struct {
 	Caller string      // as package core names it; "" if it has no credential
 	JWT    *oidc.Token // nil unless it uses one
@@ -75,7 +75,7 @@ func (c *Conn) prove(ctx context.Context, token string) (who Identity, err error
 		return unproven, errTokenInClear
 	}
 	why := c.unserved
-	if why == nil && !c.standby { // a follower never passes Admit, and IsProbe has checked the token
+	if why == nil && !c.standby { // Admit fails on a follower; IsProbe has checked a standby's token
 		why = c.mux.handler.Admit(ctx) // the tokens are unknown until the server serves
 	}
 	if status.Code(why) == codes.Unavailable && !c.getsDetailWith(token) {
@@ -104,8 +104,8 @@ func (c *Conn) lookUp(ctx context.Context, token string) (Identity, error) {
 	return unproven, errUnknownToken
 }
 
-// readToken reads the access token after the preface. It takes the reason to refuse the connection
-// so far, and returns the one that applies now.
+// readToken reads the access token after the preface. refused is the reason to refuse the connection
+// that was found before, or nil. why is the reason that applies once the token is considered.
 func (c *Conn) readToken(refused error) (why, err error) {
 	token, err := wire.ReadToken(c)
 	if err != nil {
@@ -136,7 +136,8 @@ func (c *Conn) closeIfUnproven() {
 	}
 }
 
-// tokenOf returns the token in an authorization header, and whether it has our prefix.
+// tokenOf returns the token in an authorization header, and whether it has the prefix of dlm's access
+// tokens.
 func tokenOf(header string) (token string, shown bool) {
 	if len(header) < len(Bearer) || !strings.EqualFold(header[:len(Bearer)], Bearer) {
 		return "", false
@@ -145,7 +146,8 @@ func tokenOf(header string) (token string, shown bool) {
 	return token, strings.HasPrefix(token, wire.TokenPrefix)
 }
 
-// tokenOf also returns any other bearer token, if the server accepts JWTs.
+// tokenOf returns the bearer token in an authorization header. shown reports whether this server judges
+// it: it has dlm's prefix, or the server accepts JWTs.
 func (c *Conn) tokenOf(header string) (token string, shown bool) {
 	token, shown = tokenOf(header)
 	return token, shown || token != "" && c.forVerifier(token)
@@ -220,16 +222,17 @@ func Identify(ctx context.Context) (Identity, error) {
 	return proveCall(ctx)
 }
 
-// Refusal returns why a gRPC call is refused, or nil, and reports it to Config.Rejected. Do not ask
-// it for health checks: a server with too many clients does not need a restart.
+// Refusal returns why a gRPC call is refused, or nil, and reports it to Config.Rejected. Do not call it
+// for health checks: they would fail at the connection limit, and a supervisor would restart a healthy
+// server.
 func Refusal(ctx context.Context) error {
 	_, err := proveCall(ctx)
 	if err == nil {
 		return nil
 	}
-	p, _ := grpcpeer.FromContext(ctx) // only a connection of ours is refused
+	p, _ := grpcpeer.FromContext(ctx) // proveCall refuses only calls that have a callerInfo
 	return p.AuthInfo.(callerInfo).conn.reject(err)
 }
 
-// SetTokens is told the access tokens of the applied state.
+// SetTokens stores the access tokens of the applied state.
 func (m *Mux) SetTokens(t *core.AccessTokens) { m.accessTokens.Store(t) }

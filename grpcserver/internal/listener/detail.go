@@ -15,7 +15,7 @@ import (
 // The reason why a server does not serve may name other members and their addresses. Only callers on
 // the same machine, and those with a valid certificate or access token, are told that reason.
 
-// ErrNoDetail is what the others are told.
+// ErrNoDetail is the error for all other callers.
 var ErrNoDetail = status.Error(codes.Unavailable,
 	"the server is not ready; it tells the reason only to its own machine and to authenticated clients")
 
@@ -34,8 +34,9 @@ func (c *Conn) GetsDetail() bool {
 
 func (c *Conn) certified() bool { return c.who != "" && c.refused == nil }
 
-// getsDetailWith also accepts a token. It uses the permissions that this member has applied,
-// because there may be no leader to ask.
+// getsDetailWith reports whether the client is on this machine, has a valid certificate, or has sent a
+// valid access token or JWT. It uses the permissions that this member has applied, because there may be
+// no leader to ask.
 func (c *Conn) getsDetailWith(token string) bool {
 	switch {
 	case c.GetsDetail():

@@ -15,8 +15,8 @@ import (
 // checkEvery is how often the certificates are checked when no client connects.
 const checkEvery = time.Minute
 
-// WatchExpiry warns once a day of each certificate that is about to expire, and at once when it
-// has, until done is closed.
+// WatchExpiry warns once a day of each certificate that is about to expire, and logs an error as soon as
+// one has expired. It runs until done is closed.
 func (k *Certificates) WatchExpiry(log *slog.Logger, done <-chan struct{}) {
 	if k == nil {
 		return

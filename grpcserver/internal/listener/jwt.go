@@ -15,6 +15,10 @@ import (
 	"dlm/wire"
 )
 
+// This file authenticates clients by JWT; "token" means a bearer token here. A token is foreign if it
+// may be meant for another service, for example because of its issuer or audience. A session remembers
+// the last JWT that was verified for it, and keeps accepting that JWT.
+
 var (
 	errNoIssuer = status.Error(codes.Unauthenticated,
 		"this server refuses the client: the token is a JWT, but the server trusts no issuer (--oidc-issuer)")
@@ -29,8 +33,8 @@ func (c *Conn) forVerifier(token string) bool {
 	return c.mux.config.Verifier != nil && !strings.HasPrefix(token, wire.TokenPrefix)
 }
 
-// foreignBesideCertificate is Verifier.IsForeign for a client whose certificate can identify it
-// instead.
+// foreignBesideCertificate reports whether a client with a valid certificate has also sent a foreign
+// token, and whether that token is a well-formed JWT. The certificate can then identify the client.
 func (c *Conn) foreignBesideCertificate(token string) (foreign, wellFormed bool) {
 	if !c.certified() || !c.forVerifier(token) {
 		return false, false
@@ -38,8 +42,8 @@ func (c *Conn) foreignBesideCertificate(token string) (foreign, wellFormed bool)
 	return c.mux.config.Verifier.IsForeign(token)
 }
 
-// ignoreUnlessRemembered returns the workload whose session remembers a foreign token, or else the
-// name in the certificate.
+// ignoreUnlessRemembered identifies a client that has a valid certificate and a foreign token. If a
+// session remembers the token, the token identifies the client. Otherwise the certificate does.
 func (c *Conn) ignoreUnlessRemembered(ctx context.Context, token string) (Identity, error) {
 	if !c.standby {
 		if err := c.mux.handler.Admit(ctx); err != nil { // the sessions are unknown until the server serves
@@ -56,8 +60,9 @@ func (c *Conn) ignoreUnlessRemembered(ctx context.Context, token string) (Identi
 	return Identity{Caller: c.who}, nil
 }
 
-// proveInCall is prove for gRPC, which has calls for a server without a lock table, such as Found. A
-// foreign token must not block those. Any other call is proven again once the server has admitted it.
+// proveInCall authenticates a gRPC call by its token. Some calls, such as Found (the bootstrap), go to a
+// server that has no lock table yet, and so cannot look a foreign token up. The certificate then
+// identifies the caller. Every other call is authenticated again once the server is ready.
 func (c *Conn) proveInCall(ctx context.Context, token string) (Identity, error) {
 	who, err := c.prove(ctx, token)
 	if status.Code(err) != codes.Unavailable {
@@ -97,8 +102,9 @@ func (r jwtRefusal) GRPCStatus() *status.Status {
 	return refused
 }
 
-// lookUpAndMark is lookUp, but marks the refusal of an expired token that no session uses. Clients end
-// their sessions on that mark, so it requires a lock table that is known to be current.
+// lookUpAndMark returns the owner of a token. If it refuses an expired JWT that no session uses, it adds
+// a mark to the error that says so. Clients end their sessions when they see that mark, so it is added
+// only after confirming that this member's lock table is current.
 func (c *Conn) lookUpAndMark(ctx context.Context, token string) (Identity, error) {
 	who, err := c.lookUp(ctx, token)
 	if !errors.Is(err, oidc.ErrUnused) {
@@ -115,8 +121,9 @@ func (c *Conn) lookUpAndMark(ctx context.Context, token string) (Identity, error
 	return who, err
 }
 
-// markUnverified adds the limit 1, as in the lock table's refusal of an unverified token. That tells a
-// client that the server works, and may accept an earlier token.
+// markUnverified attaches an Answer with Limit set to 1, which is how the lock table marks its refusal
+// of a JWT that it cannot verify yet. The client learns that the server itself is healthy, and may still
+// accept the client's previous JWT.
 func markUnverified(refusal *status.Status) error {
 	answer := &dlmv1.Answer{Reason: dlmv1.Reason_REASON_UNAVAILABLE, Detail: refusal.Message(), Limit: 1}
 	if marked, err := refusal.WithDetails(answer); err == nil {
@@ -125,7 +132,8 @@ func markUnverified(refusal *status.Status) error {
 	return refusal.Err()
 }
 
-// refuseReservedName keeps a certificate from sharing a workload's name in quotas, listings and logs.
+// refuseReservedName keeps a certificate from sharing the name of a JWT's subject in quotas, listings
+// and logs.
 func (c *Conn) refuseReservedName() {
 	if c.mux.config.Verifier != nil && c.certified() && acl.IsWorkload(c.who) {
 		c.refused = errReservedName

@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A server stalls if disk I/O cannot get a file descriptor, so descriptors are divided in advance.
-// The server reserves ownFiles, plus a share for data files and overflow slots, and connections get the
-// rest. A connection beyond the limit is refused; existing ones are evicted only after a failover
-// (Mux.Reserve).
+// A server stalls if disk I/O cannot get a file descriptor, so descriptors are divided in advance. The
+// server reserves ownFiles, plus a share for data files and overflow slots, and connections get the
+// rest. A connection beyond the limit gets an overflow slot, in which it stays just long enough to be
+// identified, and is usually refused; existing ones are evicted only after a failover (Mux.Reserve).
 
 const (
 	// ownFiles covers the log, a snapshot, the directory and its lock, standard streams, listeners,
@@ -35,13 +35,14 @@ const (
 	warnEvery = 10 * time.Second
 )
 
-// Budget is how many of each may be open at once.
+// Budget says how many data files and connections may be open at once.
 type Budget struct {
 	DataFiles   int // each takes two descriptors
 	Connections int64
-	// Overflow counts the connections beyond the limit, which are either refused or turn out to be a
-	// member's or a holder's. A distant one needs its slot for up to two round trips. With too few
-	// slots, the clients that are being refused push it out before that.
+	// Overflow is the number of overflow slots. A connection in one is refused, unless it turns out to
+	// be from a member or a lock holder. Finding that out takes up to two round trips. Each new
+	// connection evicts the oldest when the slots are full, so too few slots would keep distant members
+	// and holders out.
 	Overflow int
 }
 

@@ -11,9 +11,9 @@ import (
 	"dlm/internal/certs"
 )
 
-// Members go first, then connected clients, then new connections. A connection is accepted and its
-// first bytes are read without delay, because only those tell a member from a client. A client's
-// connection then waits for its turn, before any cryptography.
+// Members go first, then connected clients, then new connections. A connection is accepted and its first
+// bytes are read without delay, because only those tell a member from a client. A client's connection
+// then waits until the pacer (package pace) lets it in, before any cryptography.
 
 // acceptsAtOnce is how many connections are accepted before other goroutines get to run.
 const acceptsAtOnce = 8
@@ -21,8 +21,8 @@ const acceptsAtOnce = 8
 // fewConns is a number of connections that cannot make each other wait for long.
 const fewConns = 64
 
-// Delay returns how long requests have lately waited to be read. It is 0 with few connections: then
-// something else has stopped the process, and refusing clients would not help.
+// Delay returns how long requests have lately waited to be read. It is 0 with few connections: a delay
+// then has another cause, such as a paused process, and refusing clients would not help.
 func (m *Mux) Delay() time.Duration {
 	m.mu.Lock()
 	open := len(m.conns)
@@ -48,7 +48,8 @@ func (c *Conn) awaitTurn() error {
 	return nil
 }
 
-// awaitHandshake is a tls.Config.GetConfigForClient.
+// awaitHandshake makes a client wait for the pacer before its TLS handshake, but lets a member pass. It
+// is installed as tls.Config.GetConfigForClient.
 func awaitHandshake(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if slices.Contains(hello.SupportedProtos, certs.PeerHint) {
 		return nil, nil

@@ -29,7 +29,7 @@ func HangUp(ctx context.Context) {
 	}
 }
 
-// progress is what a Conn needs to be a budget.Conn.
+// progress counts a connection's bytes and signals its end, so that Conn can implement budget.Conn.
 type progress struct {
 	bytes atomic.Int64 // that have passed Read and Write
 
@@ -54,8 +54,9 @@ func (c *Conn) AfterClose(f func()) (stop func() bool) {
 	return context.AfterFunc(c.progress.open, f)
 }
 
-// Transferred implements budget.Conn. The kernel's count is the better one: a write stays blocked
-// until a third of the socket's buffer is free, which takes a slow reader many seconds.
+// Transferred implements budget.Conn. It prefers the kernel's count, because progress advances in rare
+// steps: a write stays blocked until a third of the socket's buffer is free, which takes a slow reader
+// many seconds.
 func (c *Conn) Transferred() int64 {
 	if bytes := kernelCount(tcpOf(c)); bytes > 0 {
 		return bytes

@@ -10,15 +10,16 @@ import (
 	"dlm/wire"
 )
 
-// After a failover, the former leader's clients compete for connections with those that it refused.
-// The node refuses the latter when it sees their first request, but until then and for a round trip
-// afterwards they occupy a connection. So at the limit, a connection that a holder may need takes the
-// place of one that no holder is known to need.
+// After a failover, the former leader's clients, which may hold locks, compete for the new leader's
+// connections with clients that have no session. The node refuses a client without a session at its
+// first request, but until a round trip after that, the client occupies a connection. So at the
+// connection limit, a connection that may be a lock holder's evicts one that has shown no session.
 
 // Reserve sets whether the clients of a former leader are expected.
 func (m *Mux) Reserve(on bool) { m.reserves.Store(on) }
 
-// evictOne closes one of some connections, and reports whether there was any. The caller holds mu.
+// evictOne closes an arbitrary connection in the set, and returns false if the set is empty. The caller
+// holds mu.
 func (m *Mux) evictOne(of map[*Conn]bool) bool {
 	for c := range of {
 		m.forget(c)
@@ -28,8 +29,9 @@ func (m *Mux) evictOne(of map[*Conn]bool) bool {
 	return false
 }
 
-// takeResume removes a wire.Resume from what a raw TCP client has sent with its preface. If there is
-// one, it tries to make room for the connection. Otherwise the connection may have to make room.
+// takeResume removes a wire.Resume, which says that the client has a session, from the bytes that came
+// with a raw TCP client's preface. With a Resume, a connection beyond the limit may evict one without a
+// session. Without a Resume, the connection may itself be evicted later.
 func (m *Mux) takeResume(c *Conn) {
 	var resumes bool
 	c.unread, resumes = cutResume(c.unread)

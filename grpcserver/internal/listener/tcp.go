@@ -16,8 +16,8 @@ const (
 	PingTimeout = 10 * time.Second
 )
 
-// FinishWriting waits until the other side closes the connection. Closing it with unread data would
-// send a reset, which can destroy the final message.
+// FinishWriting closes the sending half of a connection, and waits until the other side closes the
+// connection. Closing it with unread data would send a reset, which can destroy the final message.
 func FinishWriting(raw net.Conn) {
 	if c, ok := raw.(*Conn); ok && c.secure != nil {
 		_ = c.secure.CloseWrite()

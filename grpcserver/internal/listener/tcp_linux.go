@@ -21,8 +21,8 @@ func BoundUnsent(c net.Conn) {
 	control(tcpOf(c), func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, most) })
 }
 
-// kernelCount returns the bytes that a connection has received and had acknowledged, or 0 if that is
-// not known.
+// kernelCount returns the bytes that a connection has received, plus the sent bytes that its peer has
+// acknowledged, or 0 if that is not known.
 func kernelCount(tcp *net.TCPConn) (bytes int64) {
 	control(tcp, func(fd int) {
 		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {

@@ -31,8 +31,8 @@ type Certificates struct {
 	shared atomic.Pointer[sharedConfig]
 }
 
-// sharedConfig is the TLS configuration for a set of certificates. Each connection keeps its
-// configuration, so all use the same one.
+// sharedConfig is the TLS configuration for a set of certificates. Each connection retains its
+// configuration, so sharing one saves memory.
 type sharedConfig struct {
 	set    *certs.Set
 	config *tls.Config
@@ -53,8 +53,8 @@ var errPlain = status.Error(codes.Unauthenticated, "this server accepts only TLS
 // recordHandshake is the first byte of a TLS connection, and of no other protocol on this port.
 const recordHandshake = 0x16
 
-// encrypt runs the TLS handshake of a connection that began with first, and records the client's
-// name or the reason to refuse it.
+// encrypt runs the TLS handshake of a connection whose first bytes are in first, and records the
+// client's name or the reason to refuse it.
 func (k *Certificates) encrypt(c *Conn, first []byte) error {
 	if first[0] != recordHandshake {
 		c.refused = errPlain
@@ -70,7 +70,7 @@ func (k *Certificates) encrypt(c *Conn, first []byte) error {
 	c.secure = secure
 	who, err := set.Client(secure.ConnectionState(), time.Now())
 	if errors.Is(err, certs.ErrNone) {
-		c.refused = errNoCertificate // a token may stand in for it
+		c.refused = errNoCertificate // an access token may stand in for it
 	} else if err != nil {
 		c.refused = status.Errorf(codes.Unauthenticated, "this server refuses the client: %v", err)
 	}

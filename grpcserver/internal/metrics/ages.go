@@ -17,8 +17,9 @@ const (
 	scanRest = 10
 )
 
-// ageScanner finds the oldest hold and wait of each prefix. It reads the lock table in pieces, and the
-// event loop runs in between. Keeping holds in order of age would cost every grant time and memory.
+// ageScanner finds the oldest hold and wait for each configured prefix of lock names. It reads the lock
+// table in pieces, and the event loop runs in between. Keeping holds in order of age would cost every
+// grant time and memory.
 type ageScanner struct {
 	prefixes prefixes
 	withNode func(func(*replica.Node))

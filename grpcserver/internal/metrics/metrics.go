@@ -18,7 +18,7 @@ type Config struct {
 	Version string
 	// Prefixes of lock names get series of their own.
 	Prefixes []string
-	// Stats asks the node, and reports false if it is not running.
+	// Stats returns the node's statistics, or false if the node is not running.
 	Stats func() (replica.Stats, bool)
 	// WithNode calls f between two iterations of the event loop, unless the node is not running.
 	WithNode func(f func(*replica.Node))
@@ -50,7 +50,8 @@ func (s *Server) CountEvents(stamp uint64, requests []*dlmv1.Request, events []c
 	s.byPrefix.entry(stamp, events)
 }
 
-// CountFailedTries counts the failed tries of the entry that the node has just applied.
+// CountFailedTries counts the acquires that found their lock busy and would not wait, in the entry that
+// the node has just applied.
 func (s *Server) CountFailedTries(node *replica.Node, requests []*dlmv1.Request, answers []*dlmv1.Answer) {
 	s.stuck.entry(node, requests, answers)
 }

@@ -22,7 +22,8 @@ func poolDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help+" Only on the leader.", []string{"pool"}, nil)
 }
 
-// poolSlots leaves out vacant numbers, which would otherwise count as disabled for ever.
+// poolSlots returns how many slots a pool has. It leaves out the slot numbers of a named pool that have
+// no slot (vacant ones), which would otherwise count as disabled forever.
 func poolSlots(p *dlmv1.PoolInfo) uint64 {
 	slots := p.GetSize()
 	for _, r := range p.GetVacant() {

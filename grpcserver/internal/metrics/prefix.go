@@ -39,7 +39,8 @@ func CheckPrefixes(prefixes []string) error {
 	return nil
 }
 
-// prefixes are the values of the label prefix: the operator's, longest first, and then otherNames.
+// prefixes are the values of the Prometheus label "prefix": the configured prefixes of lock names,
+// longest first, and then otherNames.
 type prefixes []string
 
 func newPrefixes(chosen []string) prefixes {

@@ -43,7 +43,8 @@ func newStuckMetrics(p prefixes, withNode func(func(*replica.Node))) *stuckMetri
 	return m
 }
 
-// entry counts the failed tries of an entry that has just been applied.
+// entry counts the failed tries in an entry that has just been applied. A try is an acquire that does
+// not wait.
 func (m *stuckMetrics) entry(node *replica.Node, requests []*dlmv1.Request, answers []*dlmv1.Answer) {
 	if !node.Leading() {
 		return

@@ -11,7 +11,8 @@ import (
 var tokenExpiryDesc = prometheus.NewDesc("dlm_access_token_expiry_timestamp_seconds",
 	"When an access token that is not withdrawn expires, in Unix seconds.", []string{"who", "token"}, nil)
 
-// AccessTokens collects the expiry of the tokens that it returns.
+// AccessTokens is a prometheus.Collector for the expiry times of access tokens. The function returns the
+// current ones.
 type AccessTokens func() *core.AccessTokens
 
 // Describe implements prometheus.Collector.

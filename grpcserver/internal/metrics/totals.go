@@ -77,7 +77,8 @@ func counters(name, help string, labels ...string) *prometheus.CounterVec {
 }
 
 // createSeries starts a series at 0 for every reason of an event. Prometheus sees no increase in a
-// series that first appears with the value 1. labels are those before the reason.
+// series that first appears with the value 1. labels are the values of the counter's other labels, which
+// precede the reason.
 func createSeries(counter *prometheus.CounterVec, kind core.EventKind, labels ...string) {
 	for _, reason := range kind.Reasons() {
 		counter.WithLabelValues(append(labels, eventlog.ReasonName(reason))...)
@@ -160,6 +161,7 @@ var (
 	descBuild    = prometheus.NewDesc("dlm_build_info", "Always 1; the version is in the label.", []string{"version"}, nil)
 )
 
+// kept returns the metrics that hold their own values, unlike those that are read from the node.
 func (m *totals) kept() []prometheus.Collector {
 	return []prometheus.Collector{m.grants, m.losses, m.gaveUp, m.sessions, m.holds, m.waits, m.batches, m.syncs, m.diskMoves, m.lastBackup}
 }

@@ -1,14 +1,15 @@
-// Package oidc authenticates workloads by the JWTs of OpenID Connect issuers.
+// Package oidc authenticates workloads, such as CI jobs and pods, by the JWTs of OpenID Connect issuers.
+// In this package, "token" means a JWT.
 //
 //	issuer --TLS--> fetchKeys --> keySet (in memory) --+
 //	                                                   +--> Authenticate --> Token
 //	client --JWT--> parse -----------------------------+         |
 //	                                                             +-- does a session remember it?
 //
-// No request waits for an issuer. Keys are fetched in the background, and a token whose key is
-// missing fails with Unavailable, unless a session remembers it. What a token may then do is decided
-// by package core. Nothing in a token selects an address or a key outside the configured issuers, and
-// no error quotes a token.
+// No request waits for an issuer. Keys are fetched in the background, and a token whose key is missing
+// fails with Unavailable, unless a session remembers it: each session stores the hash of its last
+// verified token. What a token may then do is decided by package core. Nothing in a token selects an
+// address or a key outside the configured issuers, and no error quotes a token.
 package oidc
 
 import (
@@ -40,7 +41,7 @@ type Config struct {
 	WithTable func(context.Context, func(*core.Core)) error
 }
 
-// Issuer is a grpcserver.OIDCIssuer.
+// Issuer is a trusted issuer. grpcserver.OIDCIssuer documents its fields.
 type Issuer struct{ Name, URL, CAFile, TokenFile string }
 
 // Check returns the first problem of an audience or an issuer. It contacts no issuer.

@@ -56,7 +56,7 @@ func (i Issuer) fetchKeys(ctx context.Context, transport http.RoundTripper) (*ke
 	return set, nil
 }
 
-// discover returns what the issuer's tokens have in iss, and the address of its keys.
+// discover returns the value of the "iss" claim in the issuer's JWTs, and the address of its keys.
 func (i Issuer) discover(ctx context.Context, transport http.RoundTripper) (name, keysURL string, err error) {
 	var document struct {
 		Issuer string `json:"issuer"`
@@ -116,7 +116,8 @@ func decode(response *http.Response, to any) error {
 	return json.Unmarshal(body, to)
 }
 
-// add skips what is not a strong public key for signatures, as RFC 7517 asks.
+// add parses a published key and adds it to the set. It skips a key that is not a strong public key for
+// signatures, as RFC 7517 asks.
 func (set *keySet) add(text []byte) {
 	var label struct{ Kid, Use string }
 	_ = json.Unmarshal(text, &label) // parseKey reports what is malformed
@@ -124,7 +125,7 @@ func (set *keySet) add(text []byte) {
 	switch {
 	case err == nil:
 		set.keys = append(set.keys, k)
-	case label.Use != "enc": // issuers publish those on purpose
+	case label.Use != "enc": // issuers publish encryption keys on purpose
 		set.unusable = append(set.unusable, unusableKey{fmt.Sprintf("%.100s", label.Kid), fmt.Sprintf("%.200s", err)})
 	}
 }
@@ -143,7 +144,7 @@ func parseKey(text []byte) (k key, err error) {
 		if public.N.BitLen() < minRSABits {
 			return k, fmt.Errorf("it has %d bits, but needs at least %d", public.N.BitLen(), minRSABits)
 		}
-		k.Algorithm = cmp.Or(k.Algorithm, string(jose.RS256)) // RFC 8725 allows one for each key
+		k.Algorithm = cmp.Or(k.Algorithm, string(jose.RS256)) // RFC 8725 allows one algorithm for each key
 	}
 	thumbprint, err := k.Thumbprint(crypto.SHA256)
 	k.thumbprint = string(thumbprint)

@@ -11,6 +11,10 @@ import (
 	"dlm/grpcserver/internal/ratelog"
 )
 
+// This file keeps each issuer's keys current. A token (a JWT) with an unknown key may be forged, or its
+// key may be newer than the last fetch. To tell which, the server records the token's issuer and key ID
+// as a question, which the next fetch answers.
+
 const (
 	// refreshEvery bounds how long a retired key is trusted while its issuer can be reached.
 	refreshEvery = 5 * time.Minute
@@ -18,7 +22,7 @@ const (
 	fetchPause = 10 * time.Second
 	// firstRetry doubles after each failed fetch, up to fetchPause.
 	firstRetry = time.Second
-	// maxQuestions bounds each list of questions, because any client can forge them.
+	// maxQuestions bounds each list of questions, because any client can add to it with forged tokens.
 	maxQuestions = 64
 )
 
@@ -28,12 +32,12 @@ type keySet struct {
 	keys     []key
 	unusable []unusableKey
 	// asked has the questions that were recorded before the fetch began, newest first. If the set lacks
-	// one of these, that is not because it is too old. Anybody can add to this list, so it decides only
-	// whether a refusal is temporary.
+	// a key that was asked for, the issuer does not publish that key. Anybody can add to this list, so
+	// it decides only whether a refusal is temporary.
 	asked []question
 }
 
-// question is a token's claim iss and key ID.
+// question asks whether an issuer has a key. It holds a token's "iss" claim and key ID.
 type question struct{ issuer, keyID string }
 
 // keySource keeps one issuer's keys current.
@@ -58,7 +62,7 @@ func newKeySource(i Issuer, config Config) *keySource {
 	return s
 }
 
-// mayHaveIssued reports whether a token with this claim iss can be the issuer's.
+// mayHaveIssued reports whether a token with this "iss" claim can be the issuer's.
 func (s *keySource) mayHaveIssued(set *keySet, issuer string) bool {
 	if set != nil {
 		return set.issuer == issuer
@@ -71,7 +75,7 @@ func (s *keySource) acceptsAny(audiences []string) bool {
 	return slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(s.audiences, a) })
 }
 
-// requestFetch does not block.
+// requestFetch asks run to fetch the keys soon. It does not block.
 func (s *keySource) requestFetch() {
 	select {
 	case s.wake <- struct{}{}:
@@ -85,7 +89,8 @@ func (s *keySource) note(q question) {
 	s.asked = remember(s.asked, q, maxQuestions)
 }
 
-// remember returns a list that has the item, newest first. It does not change the given list.
+// remember returns the list with the item added at the front, unless it is there already, and cut to
+// limit items. It does not change the given list.
 func remember[T comparable](list []T, item T, limit int) []T {
 	if slices.Contains(list, item) {
 		return list
@@ -116,7 +121,7 @@ func (s *keySource) run(ctx context.Context, v *Verifier) {
 
 func (s *keySource) refresh(ctx context.Context, v *Verifier) error {
 	select {
-	case <-s.wake: // this fetch serves it
+	case <-s.wake: // this fetch satisfies the pending request
 	default:
 	}
 	s.mu.Lock()

@@ -16,13 +16,15 @@ import (
 	"dlm/wire"
 )
 
-// algorithms has neither "none" nor an HMAC, for which a public key could be misused as the secret.
+// algorithms lists the accepted signature algorithms. It has neither "none" nor an HMAC, for which a
+// public key could be misused as the secret.
 var algorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
 	jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
 
-// types keeps out the other JWTs that an issuer may sign, such as logout tokens.
+// types lists the accepted values of the "typ" header. That keeps out the other JWTs that an issuer may
+// sign, such as logout tokens.
 var types = []string{"jwt", "jose", "at+jwt"}
 
 // lastDate is the end of the year 9999, in Unix seconds.
@@ -33,9 +35,9 @@ type foreignError struct{ error }
 
 func foreign(format string, args ...any) error { return foreignError{fmt.Errorf(format, args...)} }
 
-// parse checks everything that depends neither on keys nor on the time. A well-formed token passes
-// with any issuer and audience, because a session may remember it. parse drops the library's errors,
-// which may quote the token.
+// parse checks everything that depends neither on keys nor on the time. A well-formed token passes with
+// any issuer and audience, because a session may still use a token that was accepted before the
+// configuration changed. parse drops the library's errors, which may quote the token.
 func (v *Verifier) parse(raw string) (*jose.JSONWebSignature, *jwt.Claims, error) {
 	if len(raw) > wire.MaxJWT {
 		return nil, nil, foreign("the token is too large: it has %d bytes, at most %d are allowed", len(raw), wire.MaxJWT)
@@ -67,7 +69,8 @@ func checkType(signed *jose.JSONWebSignature) error {
 	return nil
 }
 
-// checkOrigin explains why no issuer has this claim iss and one of these audiences, if none has.
+// checkOrigin returns nil if a configured issuer matches this "iss" claim and accepts one of these
+// audiences. Otherwise its error says which of the two is wrong.
 func (v *Verifier) checkOrigin(issuer string, audiences []string) error {
 	var wanted []string
 	for _, s := range v.sources {

@@ -15,7 +15,7 @@ import (
 
 const (
 	// dialTimeout is divided among a name's addresses, so that a silent one leaves time for the others.
-	// A fetch dials twice.
+	// A fetch dials twice: for the discovery document, and for the keys.
 	dialTimeout = fetchTimeout / 2
 	// maxFailed bounds the failed addresses that a transport remembers.
 	maxFailed = 16
@@ -63,7 +63,8 @@ func (t *issuerTransport) RoundTrip(request *http.Request) (*http.Response, erro
 	return response, err
 }
 
-// dial returns to the failed addresses only if it reaches no other.
+// dial connects to an address of the host at which no request has failed. Only if it reaches none does
+// it try the failed addresses again.
 func (t *issuerTransport) dial(ctx context.Context, network, host string) (net.Conn, error) {
 	dialer := t.dialer
 	dialer.Timeout = dialTimeout

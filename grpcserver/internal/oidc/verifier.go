@@ -30,7 +30,8 @@ const (
 // ErrKeyMissing refuses a token that may be accepted once its issuer has answered.
 var ErrKeyMissing = errors.New("the token cannot be verified yet")
 
-// undecidedError is ErrKeyMissing as the status Unavailable. It says what the server has yet to do.
+// undecidedError is ErrKeyMissing as the status Unavailable. Its text names the step that the server has
+// yet to complete.
 type undecidedError string
 
 func (e undecidedError) Error() string { return e.GRPCStatus().String() }
@@ -41,7 +42,8 @@ func (e undecidedError) GRPCStatus() *status.Status {
 }
 
 // ErrUnused is part of the refusal of an expired token that no session in this member's lock table
-// remembers. A token of a former audience or issuer's address counts as expired.
+// remembers. A token also counts as expired if its audience or its issuer's URL was accepted earlier,
+// but no longer is.
 //
 // The Python, TypeScript and Java libraries of 0.12 look for this text, so it must not change.
 var ErrUnused = errors.New("no open session uses it")
@@ -81,9 +83,9 @@ func (v *Verifier) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// Authenticate admits a token that a session remembers under the name of a configured issuer, or a
-// valid one whose subject has a permission or a session. An error that is a gRPC status is temporary.
-// Any other says why the token is refused.
+// Authenticate accepts a JWT in two cases: a session remembers it as its last verified token, and the
+// issuer is still configured; or it is valid, and its subject has a permission or a session. An error
+// that is a gRPC status is temporary. Any other error says why the token is refused.
 func (v *Verifier) Authenticate(ctx context.Context, raw string) (*Token, error) {
 	hash := sha256.Sum256([]byte(raw))
 	t := v.find(hash)
@@ -202,8 +204,9 @@ func (t *Token) checkValid(current standing, now time.Time) error {
 }
 
 // refuseForeign refuses an unexpired token of another audience or issuer, which no session remembers.
-// Only one that was admitted before is known to be outdated. Any other may be too new for this member,
-// and the next leader may move a session to it.
+// The error wraps ErrUnused only if this member has accepted the token before, which proves that it is
+// outdated. Any other token may match a newer configuration than this member's, so the next leader may
+// still accept it for a session.
 func (t *Token) refuseForeign(undecided bool) error {
 	err := t.verifier.checkOrigin(t.issuer, t.audiences)
 	switch {

@@ -12,9 +12,9 @@ const flushGroup = 32
 // assistGroup is how many connections Assist writes to.
 const assistGroup = 8
 
-// Flusher flushes peers in the order in which they were given frames. It starts at most one goroutine
-// for each processor: thousands of responses must not fill the run queue, or heartbeats would wait
-// behind them. The zero value is ready, and is safe for concurrent use.
+// Flusher flushes peers (clients' connections) in the order in which they were given frames. It starts
+// at most one goroutine for each processor: thousands of responses must not fill the run queue, or
+// heartbeats would wait behind them. The zero value is ready, and is safe for concurrent use.
 type Flusher struct {
 	mu      sync.Mutex
 	queue   []interface{ Flush() }
@@ -61,7 +61,7 @@ func (f *Flusher) Assist() {
 	}
 }
 
-// Yield returns when the peers that are queued now have had their turn.
+// Yield returns when the peers that are queued now have been flushed, or are being flushed.
 func (f *Flusher) Yield() {
 	f.mu.Lock()
 	if len(f.queue) == 0 {
@@ -74,7 +74,7 @@ func (f *Flusher) Yield() {
 	<-reached
 }
 
-// marker is a place in the queue.
+// marker is a queue entry that signals when a worker reaches it.
 type marker chan struct{}
 
 func (m marker) Flush() { close(m) }

@@ -8,8 +8,8 @@ import (
 // tinyRead is the size up to which a response to a read is never refused.
 const tinyRead = 512
 
-// ReadBytes returns the share of a budget that the response to a read takes. Unlike a file's data, a
-// list takes several times its encoded size.
+// ReadBytes returns how many bytes to reserve for the response to a read. Unlike a file's data, a list
+// takes several times its encoded size.
 func ReadBytes(a *dlmv1.ReadAnswer) int {
 	const listFactor = 3
 	data := len(a.GetData())
@@ -20,8 +20,9 @@ func ReadBytes(a *dlmv1.ReadAnswer) int {
 	return bytes
 }
 
-// admitReads reserves memory for the reads in a frame, unless little is unsent. If there is none it
-// refuses the reads, because waiting would delay the stream's renewals. The caller holds mu.
+// admitReads reserves memory for a frame's responses to reads, unless the stream has few unsent bytes.
+// If no memory is available, it replaces the larger responses with refusals, because waiting would delay
+// the stream's renewals. The caller holds mu.
 func (o *Outbox) admitReads(f *dlmv1.ServerFrame, size int64) sized {
 	unsent := o.bytes + o.outgoing.bytes + size
 	if o.share.Reads == nil || len(f.GetReads()) == 0 || unsent <= budget.Small {
@@ -44,7 +45,7 @@ func (o *Outbox) admitReads(f *dlmv1.ServerFrame, size int64) sized {
 	return sized{frame: f, bytes: int64(f.SizeVT())}
 }
 
-// evict ends a stream whose unsent responses keep others from reading.
+// evict ends a stream whose unsent responses hold memory that other clients' reads need.
 func (o *Outbox) evict() {
 	o.Abort(ErrNotReading)
 	if stream, ok := o.stream.(queueing); ok {

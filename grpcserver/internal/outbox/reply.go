@@ -6,7 +6,7 @@ import dlmv1 "dlm/api/dlm/v1"
 type Reply struct {
 	Frame chan *dlmv1.ServerFrame // capacity 1
 	Err   chan error              // capacity 1
-	Stays bool                    // the call disconnects itself, so that an undelivered grant can be canceled
+	Stays bool                    // stay connected after the frame, so that a missed grant can be canceled
 }
 
 // NewReply returns a Reply without a frame.

@@ -1,8 +1,8 @@
 // Package pace keeps new connections from delaying the clients that are already connected.
 //
-// Go's scheduler has no priorities: sockets that have data, and goroutines that can run, wait in
-// order of arrival. Setting up a connection costs as much as several renewals, and with TLS as much
-// as dozens. A crowd that connects would therefore put seconds of work ahead of every renewal.
+// Go's scheduler has no priorities: sockets that have data, and goroutines that can run, wait in order
+// of arrival. Setting up a connection costs as much as several renewals, and with TLS as much as dozens.
+// Many clients that connect at once would therefore put seconds of work ahead of every renewal.
 //
 // So a Pacer works in rounds. In each round it goes to the back of that queue itself, and when it has
 // reached the front it lets a few connections in. A request thus never waits behind more than a few
@@ -35,7 +35,7 @@ type Pacer struct {
 
 	mu      sync.Mutex
 	running bool // a round is in progress
-	quota   int  // how many tickets the last one has issued
+	quota   int  // how many tickets the last round has issued
 	began   time.Time
 	ended   time.Time
 	// peak is the length of a recent round. Delay reports it until peakUntil, because clients that are
@@ -52,7 +52,7 @@ func New(yield func()) *Pacer {
 	return p
 }
 
-// Await blocks until it is a new connection's turn. Callers go on in order of arrival.
+// Await blocks until a new connection may be set up. Callers go on in order of arrival.
 func (p *Pacer) Await() {
 	<-p.tickets
 	p.mu.Lock()
@@ -60,7 +60,8 @@ func (p *Pacer) Await() {
 	p.start()
 }
 
-// Delay returns how long requests have lately waited to be read. Only calling it keeps that up to date.
+// Delay returns how long requests have lately waited to be read. Calls also trigger new measurements, so
+// a caller must call it regularly.
 func (p *Pacer) Delay() (delay time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -6,21 +6,23 @@ import (
 	"runtime"
 )
 
-// Yield returns when the goroutines that can run, and those that wait for a connection of l which
-// has data, have had their turn.
+// Yield returns once the other goroutines have had a chance to run: those that are runnable, and those
+// that are blocked on a connection of l that has data.
 func Yield(l net.Listener) {
 	y := Yielder{Listener: l}
 	defer y.Close()
 	y.Yield()
 }
 
-// Yielder is [Yield] for one goroutine that calls it often. It keeps two file descriptors.
+// Yielder does the work of [Yield] for one goroutine that yields often. It keeps a pipe open between
+// calls.
 type Yielder struct {
 	Listener net.Listener
 	r, w     *os.File
 }
 
-// Yield is like the function [Yield].
+// Yield returns once the runnable goroutines, and the readers of sockets that have data, have had a
+// chance to run.
 func (y *Yielder) Yield() {
 	switch l := y.Listener.(type) {
 	case *net.TCPListener, *net.UnixListener:
@@ -34,8 +36,9 @@ func (y *Yielder) Yield() {
 // Close releases the descriptors.
 func (y *Yielder) Close() { _, _ = y.r.Close(), y.w.Close() }
 
-// awaitSockets is needed because runtime.Gosched overtakes sockets that the runtime has not polled
-// yet. It waits for a pipe that has only just become readable, which the kernel reports after them.
+// awaitSockets returns once the runtime has woken the readers of all sockets that have data now.
+// runtime.Gosched alone would overtake sockets that the runtime has not polled yet. So this makes a pipe
+// readable and waits for it, because the kernel reports the pipe after those sockets.
 func (y *Yielder) awaitSockets() {
 	if y.r == nil {
 		y.r, y.w, _ = os.Pipe() // after a failure, SyscallConn fails too

@@ -15,7 +15,10 @@ import (
 	"dlm/wal"
 )
 
-// fencedError adds to a fence what the operator can do.
+// A fence is the decision that a data directory must not serve, with its reason. This file stores
+// fences, and implements Config.Rejoin, which moves the old data aside and joins as a new member.
+
+// fencedError is a fence as an error, with advice for the operator.
 type fencedError struct {
 	fence *admission.Fence
 	dir   string
@@ -70,7 +73,7 @@ func (s *Starter) FenceAfter(fatal error, sole, wasReady bool) (restart bool, er
 	case errors.Is(fatal, replica.ErrRolledBack):
 		f.Reason = admission.RolledBack
 	case s.config.Rejoin && errors.As(fatal, new(*wal.DamageError)) && !sole:
-		f.Reason = admission.Corrupt // Open does not read the data files, so it needs to be told
+		f.Reason = admission.Corrupt // Open does not read the data files, so only a fence stops the next start
 	default:
 		return false, fatal
 	}
@@ -100,7 +103,8 @@ func (s *Starter) rejoin(ctx context.Context, st *datadir.Dir, cause error) erro
 	return err
 }
 
-// keptError says why Rejoin did not act, without the cause's advice to use it.
+// keptError says why the data was not moved aside although Rejoin is set. Its text omits the advice in
+// cause, which would be to set Rejoin.
 type keptError struct{ cause, refusal error }
 
 func (e keptError) Error() string {
@@ -136,7 +140,9 @@ func (s *Starter) describeStore(st *datadir.Dir) (*dlmv1.PeerHello, error) {
 	return held, nil
 }
 
-// awaitQuorum probes the addresses to join, and the leader that they name.
+// awaitQuorum waits until the cluster has a quorum without this directory, which held describes. It
+// probes the addresses to join, and the leader that they name. It returns admission.ErrKeep if the data
+// must be kept.
 func (s *Starter) awaitQuorum(ctx context.Context, held *dlmv1.PeerHello) error {
 	o, decision := s.config, admission.Rejoin{Directory: held}
 	var leaders []string

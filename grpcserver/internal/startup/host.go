@@ -8,7 +8,8 @@ import (
 	"dlm/replica/admission"
 )
 
-// meshHost connects the mesh with the node and with the admission decisions.
+// meshHost implements transport.Host. It passes members' messages to the node, and has package admission
+// judge each server that the transport meets.
 type meshHost struct {
 	*presence
 	Host
@@ -16,7 +17,8 @@ type meshHost struct {
 	warn     func(text string, args ...any)
 }
 
-// Met implements transport.Host.
+// Met implements transport.Host. It fences this server's data directory if the peer's hello reveals a
+// conflict, and warns of conflicts that do not fence it.
 func (h meshHost) Met(e admission.Encounter) error {
 	self, peer := h.Hello(), e.Peer
 	if self.GetProcess() != e.Sent.GetProcess() {

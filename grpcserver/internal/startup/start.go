@@ -77,8 +77,9 @@ func (s *Starter) admitDirectory(ctx context.Context, st *datadir.Dir, attach fu
 	return nil
 }
 
-// gate gives other servers the chance to fence the directory before it serves. Every server looks for
-// a running original at its own addresses. A sole voter also asks the servers that it was told to join.
+// gate gives other servers the chance to fence the directory before it serves. Every server probes its
+// own addresses, in case its directory is a copy and the original is running there. A sole voter also
+// asks the servers that it was told to join.
 func (s *Starter) gate(ctx context.Context, held *dlmv1.PeerHello) error {
 	own := []string{admission.AddressOf(held, held.GetMember())}
 	if s.config.Explicit {
@@ -86,7 +87,7 @@ func (s *Starter) gate(ctx context.Context, held *dlmv1.PeerHello) error {
 	}
 	fenced := func(admission.Answer) bool { return s.presence.current() != admission.Starting }
 	if !s.config.Listening {
-		own = slices.DeleteFunc(own, func(a string) bool { return a == s.presence.address }) // it could not answer itself
+		own = slices.DeleteFunc(own, func(a string) bool { return a == s.presence.address }) // it cannot probe itself yet
 	}
 	if !admission.SoleVoter(held) || len(s.config.Join) == 0 {
 		limited, cancel := context.WithTimeout(ctx, admission.GateTime)
@@ -106,7 +107,8 @@ func (s *Starter) gate(ctx context.Context, held *dlmv1.PeerHello) error {
 const (
 	// probeAlone bounds how long a sole voter serves beside a cluster that has become reachable.
 	probeAlone = time.Second
-	// probeInCluster is for reporting another cluster.
+	// probeInCluster is the interval in a cluster with several voters, where it mainly serves to warn of
+	// another cluster.
 	probeInCluster = 30 * time.Second
 )
 
@@ -144,21 +146,22 @@ func newChance() uint32 {
 // Config describes the server that starts.
 type Config struct {
 	Dir datadir.Config
-	// Join, Rejoin and AllowSharedAddress are the server's options of these names.
+	// Join, Rejoin and AllowSharedAddress are documented in grpcserver.Options.
 	Join               []string
 	Rejoin             bool
 	AllowSharedAddress bool
 	// Address is what the server advertises. Explicit says that an operator has set it.
 	Address  string
 	Explicit bool
-	// AwaitsBootstrap says that an empty directory may be a lost one, whose cluster or whose clients live
-	// on. Without this and without Join, an empty directory becomes a cluster at once.
+	// AwaitsBootstrap says that an empty directory may be the replacement for a lost one, whose cluster
+	// or lock holders still exist. Without this and without Join, an empty directory becomes a cluster
+	// at once.
 	AwaitsBootstrap bool
 	// KnownToOthers says that servers on other machines may have the address, and dial it.
 	KnownToOthers bool
 	// Listening says that the server accepts connections during Open.
 	Listening bool
-	// OnClusterWait is the server's option of this name. It may be nil.
+	// OnClusterWait is told why a server with an empty directory waits for a cluster. It may be nil.
 	OnClusterWait func(why error)
 
 	Network     transport.Network
@@ -169,11 +172,13 @@ type Config struct {
 
 // Host is the server that starts.
 type Host interface {
-	// NewNode makes a node from a recovered store. start tells this start from those of a copy.
+	// NewNode makes a node from a recovered store. start is a random number that distinguishes this run
+	// from a run on a copy of the directory.
 	NewNode(held *wal.Recovered, start uint32) (*replica.Node, error)
 	// Trusts reports whether a peer that has dialed this server may fence it.
 	Trusts(self *admission.Hello) bool
-	// Deliver and PeerLost are those of transport.Host.
+	// Deliver takes a member's message, and PeerLost reports that a member's process has exited. See
+	// transport.Host.
 	Deliver(from uint64, data []byte) bool
 	PeerLost(member uint64)
 }

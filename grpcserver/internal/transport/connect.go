@@ -9,9 +9,11 @@ import (
 const (
 	// dialTimeout is for callers that have something else to do if a host is silent.
 	dialTimeout = time.Second
-	// linkDialTimeout also covers a distant link whose queue is full.
+	// linkDialTimeout is for the lasting connections between members. It allows for a distant, congested
+	// network path.
 	linkDialTimeout = 4 * time.Second
-	// synEvery is the interval between a link's attempts. TCP would double its own from a second on.
+	// synEvery is the interval between the attempts of connectPatiently. TCP's own retries start after a
+	// second, and back off exponentially.
 	synEvery = 500 * time.Millisecond
 )
 
@@ -21,8 +23,8 @@ func (m *Mesh) connect(ctx context.Context, endpoint string) (net.Conn, error) {
 	return m.network.DialContext(ctx, "tcp", endpoint)
 }
 
-// connectPatiently starts further attempts without giving up the earlier ones, and returns the first
-// outcome. So a slow path has time to answer, and a path that heals is found at once.
+// connectPatiently dials an endpoint. It starts further attempts without giving up the earlier ones, and
+// returns the first outcome. So a slow path has time to answer, and a path that heals is found at once.
 func (m *Mesh) connectPatiently(ctx context.Context, endpoint string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, linkDialTimeout)
 	defer cancel()

@@ -17,7 +17,8 @@ type exitDetector struct {
 	since    time.Time // when it ended
 }
 
-// observe takes a failed dial. retry asks for another one at once.
+// observe judges a failed dial. It reports whether the process has exited, or else whether to dial again
+// at once.
 func (d *exitDetector) observe(endpoint string, err error, now time.Time) (exited, retry bool) {
 	if endpoint == "" || endpoint != d.endpoint {
 		return false, false

@@ -12,8 +12,9 @@ import (
 
 var errNotConnected = errors.New("there is no connection to the member")
 
-// DialForward opens a connection on which a client is forwarded to a member. It dials the endpoint of
-// the member's link, so it needs no lookup, and verifies who answers.
+// DialForward opens a connection on which a client is forwarded to a member. It dials the IP address at
+// which this server is already connected to the member, so it needs no DNS lookup, and verifies who
+// answers.
 func (m *Mesh) DialForward(ctx context.Context, member uint64) (net.Conn, error) {
 	endpoint := m.endpoint(member)
 	if endpoint == "" {

@@ -164,9 +164,9 @@ func (m *Mesh) dropIdle(l *link) bool {
 
 var errDuplicate = errors.New("another process is running with its member ID, so its data directory is a copy")
 
-// claim registers a connection as its member's, unless another process with that member ID answers a
-// challenge. After a crash the old connections are closed, so a restart is not delayed. After a host
-// has vanished they end within silenceLimit.
+// claim registers a connection as its member's, unless another process with that member ID is connected
+// and proves that it still runs (conn.alive). After a crash the old connections are closed, so a restart
+// is not delayed. After a host has vanished they end within silenceLimit.
 func (m *Mesh) claim(ctx context.Context, c *conn) (*link, error) {
 	for {
 		var claimed *link

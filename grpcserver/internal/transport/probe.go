@@ -37,9 +37,10 @@ func resolve(ctx context.Context, network Network, address string) ([]string, er
 	return slices.Compact(endpoints), err
 }
 
-// Probe exchanges hellos with every address of every name, concurrently. join holds the addresses
-// that the server was told to join, and others those that it has learned. Probe returns when all have
-// answered or failed, or as soon as enough, which may be nil, accepts an answer.
+// Probe exchanges hellos with every address of every name, concurrently. join holds the addresses that
+// the server was told to join, and others those that it has learned. Probe returns when all have
+// answered or failed, or as soon as the function enough returns true for an answer. That function may be
+// nil.
 func (m *Mesh) Probe(ctx context.Context, join, others []string, enough func(admission.Answer) bool) []admission.Answer {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

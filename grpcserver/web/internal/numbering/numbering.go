@@ -1,13 +1,13 @@
 // Package numbering assigns the sequence numbers of HTTP sessions: it sends the server's own requests
 // under new numbers, and offers callers numbers for the requests that they may repeat.
 //
-// Its state is a cache, which may be forgotten at any time: the lock table says which number comes
-// next. It must be forgotten when another member leads, for that gives out numbers too. Otherwise a
+// Its state is a cache, which may be forgotten at any time: the lock table says which number comes next.
+// It must be forgotten when another member leads, because that member gives out numbers too. Otherwise a
 // renewal could get the number and the answer of an earlier one, and would renew nothing.
 //
 // The server's own requests have odd numbers, and callers are offered even ones. So no leader uses up a
-// number that an earlier leader has offered, and a number in a lock's queue shows who can repeat it.
-// The one exception is a request that moves the window (see sendNext).
+// number that an earlier leader has offered, and a number in a lock's queue shows who can repeat it. The
+// one exception is a keep-alive that only moves the session's window forward (see advance in send.go).
 package numbering
 
 import (
@@ -62,7 +62,8 @@ func (t *Numbers) Forget() {
 	clear(t.of)
 }
 
-// Opened starts a session's numbering from the answer to its Open. epoch is Epoch from before that was sent.
+// Opened starts a session's numbering from the answer to its Open. epoch is the result of Epoch from
+// before the Open was sent.
 func (t *Numbers) Opened(s Session, a *dlmv1.Answer, epoch uint64, now time.Duration) {
 	t.record(s, a, 0, epoch, now)
 }
@@ -84,12 +85,12 @@ type counter struct {
 	last    uint64
 	logged  uint64 // the highest number that the lock table is known to have seen
 	settled uint64 // the highest number that is known to have its final result, or 0
-	unsent  uint64 // the number offered last, until a request brings it back
-	window  uint64 // of the session
+	unsent  uint64 // the number offered last, until a caller uses it
+	window  uint64 // the size of the session's window
 	started bool   // an Open or an Attach has told where the numbers continue
 	used    time.Duration
 
-	logging chan struct{} // holds a value while a request that logs an offer is in flight
+	logging chan struct{} // holds a value while the request of logPast is in flight
 }
 
 const (
@@ -106,9 +107,10 @@ func (t *Numbers) next(ctx context.Context, s Session) (n, books uint64, err err
 	return t.draw(ctx, s, true)
 }
 
-// Offer returns a number for a later request of the caller. If a later leader could offer it again, a
-// request first takes the lock table past it. If that is refused, as on a full disk, it is offered anyway:
-// the caller's request has taken effect, and after any error but 503 the caller would send it under a new number.
+// Offer returns a sequence number for a later request of the caller. A later leader must not offer the
+// same number again, so if necessary Offer first logs a request with a higher one. If that request is
+// refused, as on a full disk, Offer returns the number anyway. The caller's current request has already
+// taken effect, and after any error but 503 the caller would repeat it under a new number.
 func (t *Numbers) Offer(ctx context.Context, s Session) (uint64, error) {
 	epoch := t.Epoch()
 	n, _, err := t.draw(ctx, s, false)
@@ -119,14 +121,15 @@ func (t *Numbers) Offer(ctx context.Context, s Session) (uint64, error) {
 	switch {
 	case t.Undecided(err):
 		return 0, err
-	case t.Epoch() != epoch: // the request may have had a lower number
+	case t.Epoch() != epoch: // logPast may have used a number below n
 		return 0, t.NotLeader
 	}
 	return n, nil
 }
 
-// logPast takes the lock table far enough that a later leader skips n. A session has one such request
-// in flight at a time. If the next one succeeds, it serves all offers that have waited for it.
+// logPast logs a request without effect under a new number, so that a later leader starts above n. A
+// session has one such request in flight at a time. Calls that have waited for it send nothing if it has
+// also covered their numbers.
 func (t *Numbers) logPast(ctx context.Context, s Session, n uint64) error {
 	t.mu.Lock()
 	x := t.of[s.ID]
@@ -143,7 +146,8 @@ func (t *Numbers) logPast(ctx context.Context, s Session, n uint64) error {
 	if !t.needsLogging(s, n) {
 		return nil
 	}
-	// Send would repeat it after TOO_OLD, although that shows that the table has seen the number.
+	// Use sendNext, because Send would retry after TOO_OLD, which already shows that the lock table is
+	// past the number.
 	_, _, err := t.sendNext(ctx, s, t.emptyRequest(x))
 	if t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED) { // the other request may never reach the log
 		_, _, err = t.Renew(ctx, s)
@@ -151,9 +155,10 @@ func (t *Numbers) logPast(ctx context.Context, s Session, n uint64) error {
 	return err
 }
 
-// emptyRequest returns a request that only takes a number to the log. A leader delays a keep-alive, so
-// that many sessions share an entry. The cancel of a settled request has no effect either, and joins
-// the next batch. Quotas, overload and a nearly full disk spare both.
+// emptyRequest returns a request whose only purpose is to get its sequence number into the log. It
+// prefers to cancel a request that already has its result, which has no effect and joins the next batch.
+// A keep-alive is slower, because the leader delays it so that many sessions share an entry. Neither is
+// refused because of quotas, overload or a nearly full disk.
 func (t *Numbers) emptyRequest(x *counter) *dlmv1.Request {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,8 +168,10 @@ func (t *Numbers) emptyRequest(x *counter) *dlmv1.Request {
 	return &dlmv1.Request{Op: &dlmv1.Request_Cancel{Cancel: &dlmv1.Cancel{Sequence: x.settled}}}
 }
 
-// minGuardedWindow is the smallest window in which ask skips a caller's next number. In a smaller one,
-// every offer would need a request, which would soon discard the results that callers may repeat.
+// minGuardedWindow is the smallest session window for which Offer guards against a later leader's
+// offering the same number. In a smaller window, a new leader skips too few numbers (skipOf), so every
+// offer would need a logged request. Those requests would soon push out the results that callers may
+// still ask for again.
 const minGuardedWindow = 32
 
 // needsLogging reports whether n is beyond the numbers that a later leader is certain to skip.
@@ -194,6 +201,8 @@ func (t *Numbers) counterOf(s Session, now time.Duration) *counter {
 	return x
 }
 
+// draw returns a new number: an odd one if internal is set, and otherwise an even one. It asks the lock
+// table first if the session is not cached.
 func (t *Numbers) draw(ctx context.Context, s Session, internal bool) (n, books uint64, err error) {
 	for {
 		if n, books, ok := t.take(s, t.Clock(), internal); ok {
@@ -256,14 +265,15 @@ func (t *Numbers) ask(ctx context.Context, s Session) (next uint64, err error) {
 // maxSkipped bounds the numbers that ask skips.
 const maxSkipped = 32
 
+// skipOf returns how many numbers a new leader skips, in case an earlier leader has offered them.
 func skipOf(window uint64) uint64 { return min(maxSkipped, window/16) }
 
-// record caches a session's numbering from the answer to an Open or an Attach. Numbering continues
-// skip numbers after the answer's next sequence number. It never goes back, because a number that
-// this server gave out may not have reached the lock table yet.
+// record caches a session's numbering from the answer to an Open or an Attach. Numbering continues at
+// the answer's next sequence number plus skip. It never goes back, because a number that this server
+// gave out may not have reached the lock table yet.
 //
-// epoch is Epoch from before the request was sent. If it has changed, another leader may have
-// given out numbers since the answer, so record caches nothing and returns false.
+// epoch is the result of Epoch from before the request was sent. If it has changed, another leader may
+// have given out numbers since the answer, so record caches nothing and returns false.
 //
 // The answer belongs to the lock table, and must not be modified.
 func (t *Numbers) record(s Session, a *dlmv1.Answer, skip, epoch uint64, now time.Duration) bool {

@@ -16,8 +16,9 @@ func (t *Numbers) Send(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1
 		if !t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED, dlmv1.Reason_REASON_TOO_OLD) {
 			return a, sent, err
 		}
-		// Being overtaken costs no try, because other requests have made progress. Only a cancel
-		// can have TOO_OLD as its own result.
+		// TOO_OLD usually means that later requests have overtaken this one. That does not count as a
+		// try, because they have made progress. It does count for a cancel, whose own result can be
+		// TOO_OLD.
 		if r.GetCancel() != nil || t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED) {
 			tries--
 		}
@@ -30,9 +31,10 @@ func (t *Numbers) Send(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1
 	}
 }
 
-// sendNext sends a request with the session's next sequence number. If that is too far ahead of the
-// lock table, it lets the table catch up. The numbering must not go back instead: two equal requests
-// could get the same number, and the second would get the first one's answer and have no effect.
+// sendNext sends a request with the session's next sequence number. If that number is beyond the
+// session's window, it waits for earlier requests or moves the window forward. The numbering must not go
+// back instead: two equal requests could get the same number, and the second would get the first one's
+// answer and have no effect.
 func (t *Numbers) sendNext(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1.Answer, time.Duration, error) {
 	epoch := t.Epoch()
 	n, books, err := t.next(ctx, s)
@@ -71,8 +73,8 @@ func (t *Numbers) sendNext(ctx context.Context, s Session, r *dlmv1.Request) (*d
 	}
 }
 
-// advance moves the lock table's window up to n, past numbers whose requests were refused before
-// the log. It sends a keep-alive under an even number, which no other keep-alive has.
+// advance moves the session's window up to n, past numbers whose requests were refused before they were
+// logged. It sends a keep-alive under an even number, which no other keep-alive has.
 func (t *Numbers) advance(ctx context.Context, s Session, n uint64) error {
 	_, _, err := t.SendAs(ctx, s, keepAliveRequest(), n-n%2)
 	if t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED, dlmv1.Reason_REASON_TOO_OLD) {
@@ -108,9 +110,9 @@ func (t *Numbers) SendOnce(ctx context.Context, s Session, r *dlmv1.Request, n u
 // Renew sends a keep-alive, and returns when it was sent. The answer has the session's deadline and its
 // lost locks.
 //
-// The request has a watermark, so that a revoked lock does not hold back the deadline in the answer
-// (see Answer in the .proto file). That is safe here, because each caller is told either about its one
-// lock or about all lost locks.
+// The request has a watermark, which acknowledges earlier answers. Without it, the deadline in the
+// answer would not advance after a lock was revoked (see Answer in the .proto file). That is safe here,
+// because each caller is told either about its one lock or about all lost locks.
 func (t *Numbers) Renew(ctx context.Context, s Session) (time.Duration, *dlmv1.Answer, error) {
 	a, sent, err := t.Send(ctx, s, keepAliveRequest())
 	return sent, a, err
