@@ -126,7 +126,8 @@ func drawJob(seed uint64) drawnJob {
 		}
 		lines = append(lines, fmt.Sprintf(": >exiting; exit %d", j.code))
 	} else {
-		lines = append(lines, `: | bash -c 'exec 3<>pause; : >ready; read -t 600 -u 3'`)
+		// The reads are short, because bash acts on a signal that comes as a read begins only when the read ends.
+		lines = append(lines, `: | bash -c 'exec 3<>pause; : >ready; until test -e end; do read -t 0.05 -u 3; done'`)
 	}
 	j.script = strings.Join(lines, "\n") + "\n"
 	if r.IntN(4) > 0 {
