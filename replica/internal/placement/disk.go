@@ -10,7 +10,7 @@ import (
 
 // Disk is the condition of a member's disk.
 type Disk struct {
-	// Level is 0 with enough free space, and higher the more kinds of request are refused.
+	// Level is 0 with enough free space. At each higher level, more kinds of request are refused.
 	Level uint64
 	// Sync is how long a write to the log takes. 0 = unknown: the member has hardly written yet, or
 	// its release does not report it.
@@ -58,8 +58,9 @@ func (l *Latency) Usual() time.Duration {
 	return known[(len(known)-1)/2]
 }
 
-// LongWrite is the duration from which a single write is reported. It may be the beginning of a stall
-// on all members. The leader must learn of that before it concludes that only its own disk is stalled.
+// LongWrite is the duration from which a member reports a single write to the leader. It may be the
+// beginning of a stall on all members.
+// The leader must learn of that before it concludes that only its own disk is stalled.
 const LongWrite = 100 * time.Millisecond
 
 // Current returns the usual duration of a write, or that of a long write which is running or has just
@@ -82,7 +83,7 @@ type Peer struct {
 	// RoundTrip is the time from the leader to the member and back. 0 = unknown.
 	RoundTrip time.Duration
 	Wait      time.Duration // how long work waits for a processor there
-	Cooldown  time.Duration // how much longer it asks leaders not to move leadership
+	Cooldown  time.Duration // how long leadership should stay, because this member has just moved it
 }
 
 // majority returns the voters that satisfy a condition, excluding the leader. It returns nil unless
@@ -124,7 +125,8 @@ func (v *View) Successor() uint64 {
 }
 
 // HealthySuccessor returns the Successor, or 0 until it has caught up. A transfer to a lagging member
-// would block all proposals, including the checkpoint that it may need for a snapshot.
+// would block all proposals. That member may need a snapshot to catch up, and the members take one only
+// when the leader has proposed a checkpoint.
 func (v *View) HealthySuccessor() uint64 {
 	if id := v.Successor(); v.Healthy[id] {
 		return id
@@ -135,9 +137,9 @@ func (v *View) HealthySuccessor() uint64 {
 // sameSite is the resolution at which round trips are compared.
 const sameSite = 10 * time.Millisecond
 
-// best returns the nearest candidate with the most log, or 0 if there is none. It avoids those that
-// would hand leadership on again, possibly back: one that is to be removed, or whose disk is clearly
-// worse than another candidate's.
+// best returns the candidate with the longest log, and among equals the nearest, or 0 if there is none.
+// It avoids unhealthy members, and those that would hand leadership on again, possibly back: one that is
+// to be removed, or whose disk is clearly worse than another candidate's.
 func (v *View) best(candidates []uint64) uint64 {
 	if len(candidates) == 0 {
 		return 0

@@ -101,9 +101,9 @@ const (
 // IsInternal reports whether n is a number for the server's own requests.
 func IsInternal(n uint64) bool { return n%2 == 1 }
 
-// next returns a new sequence number for the session. books is how many answers the lock table keeps
+// next returns a new sequence number for the session. keptAnswers is how many answers the lock table keeps
 // for the session.
-func (t *Numbers) next(ctx context.Context, s Session) (n, books uint64, err error) {
+func (t *Numbers) next(ctx context.Context, s Session) (n, keptAnswers uint64, err error) {
 	return t.draw(ctx, s, true)
 }
 
@@ -203,10 +203,10 @@ func (t *Numbers) counterOf(s Session, now time.Duration) *counter {
 
 // draw returns a new number: an odd one if internal is set, and otherwise an even one. It asks the lock
 // table first if the session is not cached.
-func (t *Numbers) draw(ctx context.Context, s Session, internal bool) (n, books uint64, err error) {
+func (t *Numbers) draw(ctx context.Context, s Session, internal bool) (n, keptAnswers uint64, err error) {
 	for {
-		if n, books, ok := t.take(s, t.Clock(), internal); ok {
-			return n, books, nil
+		if n, keptAnswers, ok := t.take(s, t.Clock(), internal); ok {
+			return n, keptAnswers, nil
 		}
 		if _, err := t.ask(ctx, s); err != nil {
 			return 0, 0, err
@@ -214,7 +214,7 @@ func (t *Numbers) draw(ctx context.Context, s Session, internal bool) (n, books 
 	}
 }
 
-func (t *Numbers) take(s Session, now time.Duration, internal bool) (n, books uint64, ok bool) {
+func (t *Numbers) take(s Session, now time.Duration, internal bool) (n, keptAnswers uint64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x := t.of[s.ID]

@@ -17,8 +17,8 @@ func (t *Numbers) Send(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1
 			return a, sent, err
 		}
 		// TOO_OLD usually means that later requests have overtaken this one. That does not count as a
-		// try, because they have made progress. It does count for a cancel, whose own result can be
-		// TOO_OLD.
+		// try, because they have made progress. It does count for a cancel, which also gets TOO_OLD if
+		// the request that it names is too old.
 		if r.GetCancel() != nil || t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED) {
 			tries--
 		}
@@ -37,14 +37,14 @@ func (t *Numbers) Send(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1
 // answer and have no effect.
 func (t *Numbers) sendNext(ctx context.Context, s Session, r *dlmv1.Request) (*dlmv1.Answer, time.Duration, error) {
 	epoch := t.Epoch()
-	n, books, err := t.next(ctx, s)
+	n, keptAnswers, err := t.next(ctx, s)
 	if err != nil {
 		return nil, 0, err
 	}
-	if r.GetKeepAlive() != nil { // see Renew
-		r.Watermark = n - min(n-1, books)
+	if r.GetKeepAlive() != nil { // acknowledge all but the latest answers; Renew says why
+		r.Watermark = n - min(n-1, keptAnswers)
 	}
-	var known, advancedFrom uint64 // the table's next number at the last query and at the last advance
+	var known, advancedFrom uint64 // the lock table's next sequence at the last query and the last advance
 	for {
 		a, sent, refusal := t.SendAs(ctx, s, r, n)
 		if !t.because(refusal, dlmv1.Reason_REASON_WINDOW_FULL) {
@@ -62,7 +62,7 @@ func (t *Numbers) sendNext(ctx context.Context, s Session, r *dlmv1.Request) (*d
 			known = next
 		case n < next+window || next == advancedFrom: // the window is really full
 			return nil, 0, refusal
-		case r.GetClose() != nil: // any number will do, and a revoked session cannot advance
+		case r.GetClose() != nil: // nothing follows a close, and a revoked session cannot advance
 			return t.SendAs(ctx, s, r, next)
 		default:
 			advancedFrom = next
@@ -74,7 +74,8 @@ func (t *Numbers) sendNext(ctx context.Context, s Session, r *dlmv1.Request) (*d
 }
 
 // advance moves the session's window up to n, past numbers whose requests were refused before they were
-// logged. It sends a keep-alive under an even number, which no other keep-alive has.
+// logged. It sends a keep-alive under an even number. All other keep-alives have odd ones, so no
+// renewal can get this one's answer.
 func (t *Numbers) advance(ctx context.Context, s Session, n uint64) error {
 	_, _, err := t.SendAs(ctx, s, keepAliveRequest(), n-n%2)
 	if t.because(err, dlmv1.Reason_REASON_SEQUENCE_REUSED, dlmv1.Reason_REASON_TOO_OLD) {
@@ -102,7 +103,7 @@ func (t *Numbers) SendOnce(ctx context.Context, s Session, r *dlmv1.Request, n u
 		a, _, err = t.Send(ctx, s, r)
 		return a, err
 	}
-	t.Redeem(s, n)
+	t.Redeem(s, n) // the number now counts as used
 	a, _, err = t.SendAs(ctx, s, r, n)
 	return a, err
 }
@@ -110,9 +111,10 @@ func (t *Numbers) SendOnce(ctx context.Context, s Session, r *dlmv1.Request, n u
 // Renew sends a keep-alive, and returns when it was sent. The answer has the session's deadline and its
 // lost locks.
 //
-// The request has a watermark, which acknowledges earlier answers. Without it, the deadline in the
-// answer would not advance after a lock was revoked (see Answer in the .proto file). That is safe here,
-// because each caller is told either about its one lock or about all lost locks.
+// After a revocation, an answer has the session's real deadline only if the keep-alive has a watermark,
+// and its sender must then act on the losses first (see Answer in the .proto file). HTTP callers can: the
+// response to a lock's renewal says whether that lock is lost, and that to a session's renewal lists all
+// lost locks. So the request has a watermark.
 func (t *Numbers) Renew(ctx context.Context, s Session) (time.Duration, *dlmv1.Answer, error) {
 	a, sent, err := t.Send(ctx, s, keepAliveRequest())
 	return sent, a, err
