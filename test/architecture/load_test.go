@@ -88,11 +88,14 @@ func load(t *testing.T, extra ...string) *module {
 // process opened, runs this test again when a file was added. (What `go list` opens it does not see.)
 func touch(t *testing.T, root string) {
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if errors.Is(err, fs.ErrNotExist) { // another language's build has just removed it
+			return nil
+		}
 		if err != nil || !d.IsDir() {
 			return err
 		}
 		switch d.Name() {
-		case "bin", "data", ".git":
+		case "bin", "data", ".git", "node_modules", "target":
 			return filepath.SkipDir
 		}
 		return nil
