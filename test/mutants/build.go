@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 )
@@ -22,59 +21,30 @@ type workshop struct {
 	root     string // of the module
 	dir      string // temporary
 	from, to uint64 // seeds
-	// limit is how much CPU time the runs of one mutant may take; 0 = by what the unmutated code took.
-	limit  time.Duration
-	record record
-
-	mu   sync.Mutex
-	took map[string]time.Duration // CPU time of the first run by what was run, which is the unmutated code's
+	// limit is how much CPU time a process may take. That hardly depends on what else runs, so it tells
+	// a mutant that never ends from a slow machine.
+	limit    time.Duration
+	record   record
+	controls controls
 }
 
-// A mutant that never ends is told from a slow machine by the CPU time that it takes, which hardly depends on what else runs. One that
-// waits for ever takes none: that ends by the clock, very late.
-const (
-	firstBudget = 20 * time.Minute // of what was never run
-	slack       = 30 * time.Second
-	stuck       = 10 * time.Minute
-)
+// stuck ends a mutant that waits for ever, and so takes no CPU time.
+const stuck = 2 * time.Hour
 
-// budget is the CPU time for a run of what.
-func (w *workshop) budget(what string) time.Duration {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	switch took, ok := w.took[what]; {
-	case w.limit > 0:
-		return w.limit
-	case ok:
-		return 10*took + slack
-	}
-	return firstBudget
-}
-
-// command is a program that the system kills when it has taken its budget.
-func (w *workshop) command(ctx context.Context, what, binary string, args ...string) (*exec.Cmd, context.CancelFunc) {
-	budget := w.budget(what)
-	ctx, cancel := context.WithTimeout(ctx, stuck+10*budget)
-	seconds := fmt.Sprint(int((budget + time.Second - 1) / time.Second))
+// command is a program that the system kills at the limit.
+func (w *workshop) command(ctx context.Context, binary string, args ...string) (*exec.Cmd, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, stuck)
+	seconds := fmt.Sprint(int((w.limit + time.Second - 1) / time.Second))
 	return exec.CommandContext(ctx, "sh", append([]string{"-c", `ulimit -t "$0" && exec "$@"`, seconds, binary}, args...)...), cancel
 }
 
-// ended looks at a process that has ended: the error says that it had to be ended.
-func (w *workshop) ended(what string, p *os.ProcessState) error {
+// killedAtLimit returns an error if a process did not end by itself.
+func killedAtLimit(p *os.ProcessState) error {
 	if p == nil {
 		return nil
 	}
-	took := p.UserTime() + p.SystemTime()
 	if status, ok := p.Sys().(syscall.WaitStatus); ok && status.Signaled() && status.Signal() == syscall.SIGKILL {
-		return fmt.Errorf("does not end: killed after %.0f s of CPU time", took.Seconds())
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if _, ok := w.took[what]; !ok {
-		if w.took == nil {
-			w.took = map[string]time.Duration{}
-		}
-		w.took[what] = took
+		return fmt.Errorf("does not end: killed after %.0f s of CPU time", (p.UserTime() + p.SystemTime()).Seconds())
 	}
 	return nil
 }
@@ -138,14 +108,13 @@ func (w *workshop) build(ctx context.Context, m *mutant, pkg string) (string, er
 	return binary, nil
 }
 
-// unshrunk makes a property test end with the first case that fails: a smaller one may cost a slow machine more than the budget.
+// unshrunk makes a property test end with the first case that fails: a smaller one may cost a slow machine more than the limit.
 // It is seeded.Unshrunk, whose package would add rapid's flags to this program.
 const unshrunk = "DLM_TEST_UNSHRUNK=1"
 
 // run runs a test binary in its package's directory, as `go test` would.
 func (w *workshop) run(ctx context.Context, binary, pkg string, args ...string) (out string, passed bool, err error) {
-	what := pkg + " " + strings.Join(args, " ")
-	cmd, cancel := w.command(ctx, what, binary, args...)
+	cmd, cancel := w.command(ctx, binary, args...)
 	defer cancel()
 	cmd.Dir = filepath.Join(w.root, pkg)
 	cmd.Env = append(os.Environ(), unshrunk)
@@ -153,7 +122,7 @@ func (w *workshop) run(ctx context.Context, binary, pkg string, args ...string) 
 	var b bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &b, &b
 	err = cmd.Run()
-	if err := w.ended(what, cmd.ProcessState); err != nil {
+	if err := killedAtLimit(cmd.ProcessState); err != nil {
 		return b.String(), false, err
 	}
 	var exit *exec.ExitError
@@ -177,12 +146,19 @@ type death struct {
 	Failure *struct{ Number, Text string }
 }
 
-// simulate runs the seeds of worlds with so many servers, until isLast accepts a failure. If some
-// promises are wanted, a run goes on past the others.
-func (w *workshop) simulate(ctx context.Context, binary string, servers int, wanted []string, isLast func(death) bool) ([]death, error) {
-	what := fmt.Sprint(simulator, " ", servers)
-	first := uint64(servers) * 1_000_000_000 // package sim/plan says which seeds are of which world
-	cmd, cancel := w.command(ctx, what, binary)
+// seedRange is the seeds from first to last.
+type seedRange struct{ first, last uint64 }
+
+// seedsOf returns the seeds of worlds with so many servers. Package sim/plan says which those are.
+func (w *workshop) seedsOf(servers int) seedRange {
+	base := uint64(servers) * 1_000_000_000
+	return seedRange{base + w.from, base + w.to}
+}
+
+// simulate runs seeds until isLast accepts a failure. If some promises are wanted, a run goes on past
+// the others.
+func (w *workshop) simulate(ctx context.Context, binary string, seeds seedRange, wanted []string, isLast func(death) bool) ([]death, error) {
+	cmd, cancel := w.command(ctx, binary)
 	defer cancel()
 	cmd.Dir = w.root
 	cmd.Env = append(os.Environ(), serve, only+strings.Join(wanted, " "))
@@ -202,11 +178,11 @@ func (w *workshop) simulate(ctx context.Context, binary string, servers int, wan
 	end := func() error {
 		_ = in.Close() // it ends by itself then
 		_ = cmd.Wait()
-		return w.ended(what, cmd.ProcessState)
+		return killedAtLimit(cmd.ProcessState)
 	}
 	var deaths []death
 	results := json.NewDecoder(out)
-	for seed := first + w.from; seed <= first+w.to; seed++ {
+	for seed := seeds.first; seed <= seeds.last; seed++ {
 		d := death{}
 		_, err := fmt.Fprintln(in, seed)
 		if err == nil {
@@ -231,11 +207,14 @@ func (w *workshop) simulate(ctx context.Context, binary string, servers int, wan
 	return deaths, end()
 }
 
-// try runs a self-test.
-func (w *workshop) try(ctx context.Context, binary string, t *selfTest) (out string, passed bool, err error) {
+// try runs a self-test. A test that draws plans runs these seeds, or its usual ones if there are none.
+func (w *workshop) try(ctx context.Context, binary string, t *selfTest, seeds string) (out string, passed bool, err error) {
 	args := []string{"-test.run=^" + t.name + "$", "-test.timeout=0", "-test.v"}
-	if t.pkg == "./sim" {
+	switch {
+	case t.pkg == "./sim":
 		args = append(args, fmt.Sprintf("-seeds=%d-%d", w.from, w.to), "-minimise=0")
+	case seeds != "":
+		args = append(args, "-seeds="+seeds)
 	}
 	out, passed, err = w.run(ctx, binary, t.pkg, args...)
 	if err == nil && !strings.Contains(out, "=== RUN   "+t.name+"\n") {

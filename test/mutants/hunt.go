@@ -34,11 +34,6 @@ func (r *result) outcome() string {
 // hunt tries all mutants and prints progress and a table. False: one was not killed as its header says.
 func hunt(ctx context.Context, out io.Writer, w *workshop, mutants []mutant, workers int, all bool) (bool, error) {
 	began := time.Now()
-	if err := control(ctx, w, mutants); err != nil {
-		return false, fmt.Errorf("the unmutated code does not pass, so nothing would be shown: %w", err)
-	}
-	fmt.Fprintf(out, "%d mutants; the unmutated code passes (%.1f s)\n", len(mutants), time.Since(began).Seconds())
-
 	results := make([]result, len(mutants))
 	var (
 		wg         sync.WaitGroup
@@ -79,47 +74,6 @@ func hunt(ctx context.Context, out io.Writer, w *workshop, mutants []mutant, wor
 	return table(out, results, time.Since(began)), unrecorded
 }
 
-// control runs what the mutants will be judged by over the code as it is.
-func control(ctx context.Context, w *workshop, mutants []mutant) error {
-	tests := map[string][]*selfTest{}
-	worlds := map[int]bool{}
-	for i := range mutants {
-		if t := mutants[i].test; t != nil {
-			tests[t.pkg] = append(tests[t.pkg], t)
-		} else {
-			tests[simulator] = nil
-			worlds[mutants[i].servers] = true
-		}
-	}
-	for _, pkg := range slices.Sorted(maps.Keys(tests)) {
-		binary, err := w.build(ctx, nil, pkg)
-		if err != nil {
-			return err
-		}
-		tried := map[string]bool{}
-		for _, t := range tests[pkg] {
-			if tried[t.name] {
-				continue
-			}
-			tried[t.name] = true
-			if out, passed, err := w.try(ctx, binary, t); err != nil || !passed {
-				return fmt.Errorf("%s %s fails: %v\n%s", t.pkg, t.name, err, tail(out, 200))
-			}
-		}
-		if pkg != simulator {
-			continue
-		}
-		for _, servers := range slices.Sorted(maps.Keys(worlds)) {
-			if deaths, err := w.simulate(ctx, binary, servers, nil, func(death) bool { return true }); err != nil {
-				return err
-			} else if len(deaths) > 0 {
-				return fmt.Errorf("seed %d breaks %s: %s", deaths[0].Seed, deaths[0].Failure.Number, deaths[0].Failure.Text)
-			}
-		}
-	}
-	return nil
-}
-
 // hunt builds one mutant and lets its killer look for it.
 func (w *workshop) hunt(ctx context.Context, m *mutant, all bool) (r result) {
 	began := time.Now()
@@ -143,7 +97,7 @@ func (w *workshop) hunt(ctx context.Context, m *mutant, all bool) (r result) {
 	if all {
 		wanted, isLast = nil, func(death) bool { return false }
 	}
-	deaths, err := w.simulate(ctx, binary, m.servers, wanted, isLast)
+	deaths, err := w.simulate(ctx, binary, w.seedsOf(m.servers), wanted, isLast)
 	switch {
 	case err != nil:
 		r.wrong, r.detail = "BROKE THE RUN", err.Error()
@@ -157,6 +111,7 @@ func (w *workshop) hunt(ctx context.Context, m *mutant, all bool) (r result) {
 			r.wrong = fmt.Sprintf("killed by %s instead of %s", r.killer, m.killers())
 			r.detail = d.Failure.Text
 		}
+		r.requireControl(w.controlSeed(ctx, d.Seed))
 		if all {
 			r.detail = census(deaths)
 		}
@@ -165,7 +120,7 @@ func (w *workshop) hunt(ctx context.Context, m *mutant, all bool) (r result) {
 }
 
 func (w *workshop) judgeTest(ctx context.Context, r *result, binary string) {
-	out, passed, err := w.try(ctx, binary, r.test)
+	out, passed, err := w.try(ctx, binary, r.test, "")
 	switch {
 	case err != nil:
 		r.wrong, r.detail = "BROKE THE RUN", err.Error()+"\n"+tail(out, 20)
@@ -176,6 +131,14 @@ func (w *workshop) judgeTest(ctx context.Context, r *result, binary string) {
 		r.detail = tail(out, 20)
 	default:
 		r.killer = r.test.name
+		r.requireControl(w.controlTest(ctx, r.test, out))
+	}
+}
+
+// requireControl takes a kill back if its control has failed.
+func (r *result) requireControl(failure error) {
+	if failure != nil {
+		r.wrong, r.detail = "THE UNMUTATED CODE FAILS TOO", failure.Error()
 	}
 }
 

@@ -8,8 +8,8 @@
 //	mutants -record FILE    skip those that FILE lists as killed, and add the others as they are
 //	mutants -typecheck      only check that the patched packages would compile
 //
-// It ends with a table and exits with 1 unless every mutant was killed by what its header names. The unmutated code has to
-// pass the same seeds and tests first.
+// It ends with a table and exits with 1 unless every mutant was killed by what its header names. A kill counts only if the
+// unmutated code passes the same seed or test.
 package main
 
 import (
@@ -26,6 +26,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"time"
 )
 
 func main() {
@@ -50,7 +51,7 @@ func mainErr(ctx context.Context) (bool, error) {
 		seeds   = flag.String("seeds", "1-200", "seeds within which the simulator must notice")
 		workers = flag.Int("j", runtime.NumCPU(), "how many mutants to try at a time")
 		all     = flag.Bool("all", false, "run all seeds and list every promise that breaks")
-		limit   = flag.Duration("limit", 0, "how much CPU time the runs of one mutant may take (default ten times what the unmutated code takes, and 30s)")
+		limit   = flag.Duration("limit", 20*time.Minute, "how much CPU time a process that runs a mutant may take")
 		check   = flag.Bool("typecheck", false, "only type-check the mutants")
 		killed  = flag.String("record", "", "a file of killed mutants, from which an interrupted run of the same code resumes")
 		goTool  = flag.String("go", "go", "the go command")

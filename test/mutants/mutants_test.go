@@ -197,10 +197,6 @@ func main() {
 	}
 	ctx := context.Background()
 	w := &workshop{goTool: "go", root: root, dir: t.TempDir(), from: 1, to: 9, limit: 2 * time.Second}
-	if ok, err := hunt(ctx, &bytes.Buffer{}, w, all, 2, false); ok || err == nil || !strings.Contains(err.Error(), "TestNothing") {
-		t.Fatalf("a test that does not exist is no control: %v, %v", ok, err)
-	}
-	all = append(all[:6:6], all[7:]...)
 	var out bytes.Buffer
 	ok, err := hunt(ctx, &out, w, all, 2, false)
 	if ok || err != nil {
@@ -209,14 +205,14 @@ func main() {
 	_, table, _ := strings.Cut(out.String(), "what it breaks\n")
 	lines := strings.Split(table, "\n")
 	for i, want := range []string{
-		"  G3 ", "TestTwice", "SURVIVED", "killed by G6 instead of G1", "BROKEN PATCH", "BROKEN PATCH",
+		"  G3 ", "TestTwice", "SURVIVED", "killed by G6 instead of G1", "BROKEN PATCH", "BROKEN PATCH", "BROKE THE RUN",
 		"killed, but the test does not say", "BROKE THE RUN", "BROKE THE RUN", "SURVIVED", `instead of G3 saying "more"`,
 	} {
 		if i >= len(lines) || !strings.Contains(lines[i], want) {
 			t.Errorf("line %d of the table: want %q in\n%s", i+1, want, table)
 		}
 	}
-	if !strings.Contains(table, "\n2 killed, 2 survived, 7 not as their header says") {
+	if !strings.Contains(table, "\n2 killed, 2 survived, 8 not as their header says") {
 		t.Error(table)
 	}
 	if b, err := os.ReadFile(filepath.Join(root, "m/m.go")); err != nil || strings.Contains(string(b), "3 * n") {
@@ -226,9 +222,13 @@ func main() {
 	if ok, err := hunt(ctx, &out, w, all[:2], 2, false); !ok || err != nil || !strings.Contains(out.String(), "\n2 killed, 0 survived") {
 		t.Fatalf("%v, %v\n%s", ok, err, out.String())
 	}
-	write("m/m.go", "package m\n\nfunc Twice(n int) int {\n	return 3 * n\n}\n\nfunc Unused() int {\n	return 1\n}\n")
-	if ok, err := hunt(ctx, &out, w, all, 2, false); ok || err == nil || !strings.Contains(err.Error(), "unmutated") {
-		t.Fatalf("code that fails by itself: %v, %v", ok, err)
+	// Now the unmutated code is wrong in another place, and fails the same seed and the same test.
+	write("m/m.go", "package m\n\nfunc Twice(n int) int {\n	if n == 1 {\n		return 4\n	}\n	return 2 * n\n}\n\nfunc Unused() int {\n	return 1\n}\n")
+	out.Reset()
+	all[0].numbers = []string{"G4"}
+	w = &workshop{goTool: "go", root: root, dir: t.TempDir(), from: 1, to: 9, limit: 2 * time.Second}
+	if ok, err := hunt(ctx, &out, w, all[:2], 2, false); ok || err != nil || strings.Count(out.String(), ": THE UNMUTATED CODE FAILS TOO") != 2 {
+		t.Fatalf("code that fails by itself: %v, %v\n%s", ok, err, out.String())
 	}
 }
 
