@@ -21,6 +21,8 @@ TOOLS      := bin/tools
 # All targets compile with the settings of scripts/goenv, so they share their compiled packages.
 SHAREDFLAGS := $(shell . scripts/goenv && echo "$$GOFLAGS")
 export GOFLAGS := $(SHAREDFLAGS) $(filter-out $(SHAREDFLAGS),$(shell $(GO) env GOFLAGS 2>/dev/null))
+# The tests expect the default label of dlm, not the URL of the build that runs them.
+unexport GITHUB_RUN_ID CI_JOB_URL JENKINS_URL
 export CGO_ENABLED ?= $(if $(filter -race,$(GOFLAGS)),1,0)
 
 # The binaries must run on any Linux of the architecture: static, without paths of the machine that built them.

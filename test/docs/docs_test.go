@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"dlm/test/kit/children"
 	"dlm/test/kit/gobuild"
 	"dlm/test/kit/ports"
 	"dlm/test/kit/rig"
@@ -125,6 +126,7 @@ var programs = gobuild.Shared{Packages: []string{"dlm/cmd/server", "dlm/cmd/dlm"
 
 func TestMain(m *testing.M) {
 	_ = os.Setenv("DLM_CLUSTERS_FILE", os.DevNull) // not the files of this machine or user
+	children.LeaveBuild()
 	defer programs.Remove()
 	m.Run()
 }

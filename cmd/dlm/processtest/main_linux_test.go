@@ -61,6 +61,7 @@ func TestMain(m *testing.M) {
 		os.Exit(requireListed(args, program.Run(version, args)))
 	}
 	_ = os.Setenv(config.FileVariable, os.DevNull) // not the files of this machine or user
+	children.LeaveBuild()
 	// The tests mostly wait for leases to expire, so many can run in parallel.
 	flag.Parse()
 	if err := flag.Set("test.parallel", "16"); err != nil {

@@ -51,7 +51,8 @@ func (f *Flags) Add(g *cli.Globals, cmd *cobra.Command, hold bool) {
 	flags.StringVar(&f.value, "value", "",
 		"`text` to show in 'dlm locks'; by default, the host name and process ID")
 	flags.StringVar(&f.label, "label", "",
-		"`text` that names this run ("+envLabel+"); listings and the history show it instead of the command's name")
+		"`text` that names this run ("+envLabel+"); listings and the history show it instead of the command's name, "+
+			"or of the build's URL on GitHub, GitLab and Jenkins")
 	if hold {
 		flags.BoolVar(&f.Shared, "shared", false, "acquire the lock in shared mode")
 		flags.BoolVar(&f.exclusive, "exclusive", false, "take a pool with named slots as a whole; other locks are exclusive by default")
@@ -133,6 +134,7 @@ func (f *Flags) Options(cmd *cobra.Command, o Owner) ([]client.LockOption, error
 		_ = os.Setenv(envLabel, f.label) // nested commands belong to the same run
 	}
 	o.name = strings.ToValidUTF8(strings.TrimSpace(os.Getenv(envLabel)), "\ufffd")
+	o.build = buildURL(os.Getenv)
 	f.Owner = o
 	f.Pool = f.Pool || f.Selector != ""
 	wait, err := f.WaitOptions(cmd)

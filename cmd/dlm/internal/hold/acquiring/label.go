@@ -22,6 +22,7 @@ type Owner struct {
 	Program string
 	Pid     int
 	name    string // from --label or DLM_LABEL; it replaces Program in the label
+	build   string // the URL of the CI build; it replaces Program unless there is a name
 }
 
 // Value is the default value of the owner's holds. Scripts rely on its form, HOST/PID.
@@ -33,7 +34,7 @@ func (o Owner) Label() client.SessionOption { return client.WithDefaultLabel(o.l
 
 // PlaceholderLabel is the label of a session that only keeps the owner's position in a queue.
 func (o Owner) PlaceholderLabel() client.SessionOption {
-	o.name = cmp.Or(o.name, o.Program) + label.Placeholder
+	o.name = cmp.Or(o.name, o.build, o.Program) + label.Placeholder
 	return o.Label()
 }
 
@@ -47,8 +48,8 @@ func (o Owner) labelText() string {
 	}
 	slices.Sort(under)
 	under = slices.Compact(under)
-	if o.name != "" {
-		return label.Named(o.name, o.Pid, under)
+	if name := cmp.Or(o.name, o.build); name != "" {
+		return label.Named(name, o.Pid, under)
 	}
 	return label.Command(o.Program, o.Pid, under)
 }
