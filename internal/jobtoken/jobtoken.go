@@ -34,16 +34,26 @@ type Origin struct {
 // token from dlm. If the user set the variable outside the job, the token does not count as inherited,
 // and is as unrestricted as it is outside. dlm records the origin in DLM_INHERITED_CLUSTER.
 func Find(getenv func(name string) string) (_ Origin, inherited bool) {
-	file := getenv("DLM_TOKEN_FILE")
+	return find(getenv, getenv("DLM_TOKEN_FILE"), "token-file")
+}
+
+// FindAudience is like [Find], for the tokens that dlm fetches for the audience in DLM_AUDIENCE. The
+// libraries fetch none.
+func FindAudience(getenv func(name string) string) (_ Origin, inherited bool) {
+	return find(getenv, getenv("DLM_AUDIENCE"), "audience")
+}
+
+// find looks up the value of a credential's variable under its field in the record.
+func find(getenv func(name string) string, value, field string) (_ Origin, inherited bool) {
 	record, _ := url.ParseQuery(getenv("DLM_INHERITED_CLUSTER"))
 	ca := record.Get("ca")
 	if len(record) == 0 { // a container may get the variables without DLM_INHERITED_CLUSTER
 		inherited, ca = getenv("DLM_LOCK") != "", getenv("DLM_CA")
 	} else {
-		inherited = file == record.Get("token-file") && !slices.Contains(record["own"], "token-file")
+		inherited = value == record.Get(field) && !slices.Contains(record["own"], field)
 	}
 	recorded := strings.Join(slices.Concat(record["address"], record["server"]), ",")
-	return Origin{split(cmp.Or(recorded, getenv("DLM_SERVER"), defaultServer)), ca}, inherited && file != ""
+	return Origin{split(cmp.Or(recorded, getenv("DLM_SERVER"), defaultServer)), ca}, inherited && value != ""
 }
 
 // Admits reports whether a client may send the token to these comma-separated addresses. ca is the file

@@ -16,7 +16,10 @@ import (
 
 // LastTokens returns the store in which a script's commands save the JWTs that a session last used.
 func (g *Globals) LastTokens(session uint64) lasttoken.Store {
-	return lasttoken.Store{TokenFile: g.Credentials.token, Session: session}
+	if github := g.Credentials.github; github != nil {
+		return lasttoken.Store{Source: github.Name(), Session: session}
+	}
+	return lasttoken.Store{Source: g.Credentials.token, Session: session}
 }
 
 // fallbackTokens returns the earlier JWTs of the token file that the session of a script, or that of

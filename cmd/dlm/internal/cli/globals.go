@@ -40,6 +40,7 @@ type Globals struct {
 
 	sources  sources
 	settings config.Settings
+	signedIn atomic.Bool // see SignIn
 }
 
 // Add registers the global flags on the root command.
@@ -60,10 +61,17 @@ func (g *Globals) Add(root *cobra.Command) {
 	flags.BoolVarP(&g.verbose, "verbose", "v", false, "log connections and keep-alives to standard error")
 }
 
-// Dial creates a client without waiting for a connection.
+// Dial creates a client without waiting for a connection. With an audience, it waits for a token.
 func (g *Globals) Dial() (*client.Client, error) {
+	if err := g.SignIn(context.Background()); err != nil {
+		return nil, err
+	}
+	return g.DialFor(sessionFromEnv())
+}
+
+func sessionFromEnv() uint64 {
 	session, _ := cmdline.NumberFromEnv("DLM_SESSION") // a command that needs it reports an error
-	return g.DialFor(session)
+	return session
 }
 
 // DialFor creates a client for a command that works in a script's session. The client can fall back on
@@ -81,6 +89,9 @@ func (g *Globals) DialFor(session uint64) (*client.Client, error) {
 	}
 	opts, err := g.Credentials.Options()
 	if err != nil {
+		return nil, err
+	}
+	if err := g.signIn(context.Background(), session, existingWork); err != nil {
 		return nil, err
 	}
 	c, err := client.Dial(g.Server, append(opts,

@@ -81,7 +81,7 @@ func (s sources) merge() (config.Settings, error) {
 	if err != nil {
 		return settings, err
 	}
-	for _, k := range config.Credentials {
+	for _, k := range config.CredentialFiles {
 		if v, ok := settings.Values[k]; ok {
 			v.Text = absolute(v.Text)
 			settings.Values[k] = v
@@ -100,7 +100,11 @@ func (g *Globals) Resolve() {
 		return
 	}
 	g.settings, g.Server, g.Credentials.err = settings, settings.Values[config.Server].Text, nil
-	g.Credentials.set(settings.Values)
+	g.Credentials.set(settings)
+	g.setEnvironment()
+}
+
+func (g *Globals) setEnvironment() {
 	for _, v := range g.environment() {
 		switch {
 		case v.Name == config.Server.Variable(): // enclosing.Hold.Environment sets DLM_SERVER
@@ -134,13 +138,17 @@ func (g *Globals) ConnectionVariables() []config.Variable {
 // needsRecord reports whether the next command needs DLM_INHERITED_CLUSTER, which records the servers
 // that the credentials belong to. That record keeps dlm from sending them to other servers.
 func (g *Globals) needsRecord() bool {
-	return g.UsesCluster() || g.settings.Values[config.TokenFile].Text != ""
+	values := g.settings.Values
+	return g.UsesCluster() || values[config.TokenFile].Text != "" || values[config.Audience].Text != ""
 }
 
 // mustExport reports whether --export prints a variable. It omits those that the caller has set itself.
 // But if a configured cluster is in use, it prints them all, because the output may be saved for another
 // shell, whose variables differ.
 func (g *Globals) mustExport(v config.Variable) bool {
+	if g.namesJobTokenFile(v) {
+		return false
+	}
 	for k, value := range g.settings.Values {
 		if k != config.Name && k.Variable() == v.Name && value.Source == "--"+string(k) {
 			return true
@@ -150,6 +158,15 @@ func (g *Globals) mustExport(v config.Variable) bool {
 		return g.sources.env[v.Name] != ""
 	}
 	return g.UsesCluster() || v.IsRecord()
+}
+
+// namesJobTokenFile reports whether a variable would only repeat where the enclosing `dlm lock` keeps its
+// token. That file ends with its job, and the output of --export may be saved for a later job.
+func (g *Globals) namesJobTokenFile(v config.Variable) bool {
+	if g.settings.JobTokenFile == "" {
+		return false
+	}
+	return v.Name == config.TokenFile.Variable() || v.IsRecord() && v.Value == g.sources.env[v.Name]
 }
 
 // ClusterVariables returns the changes to the caller's environment that replace its addresses and
@@ -167,7 +184,7 @@ func (g *Globals) ClusterVariables() (all []config.Variable, err error) {
 		}
 	}
 	var credentials Credentials
-	credentials.set(settings.Values)
+	credentials.set(settings)
 	return all, credentials.err
 }
 

@@ -13,7 +13,7 @@ import (
 // Setting is a connection setting as printed.
 type Setting struct {
 	Name   string `json:"name" doc:"the name of its flag"`
-	Value  string `json:"value" doc:"a cluster's name, addresses or a path"`
+	Value  string `json:"value" doc:"a cluster's name, addresses, a path or an audience"`
 	Source string `json:"source" doc:"a flag, a variable, FILE:LINE, \"the default\", or \"an earlier dlm\" that passed on its cluster"`
 }
 
@@ -59,6 +59,9 @@ func (g *Globals) SettingsNote(code int) string {
 	switch {
 	case g.settings.TokenWithheld && code == exit.Refused:
 		return note + " Note that " + jobtoken.Withheld("--token-file") + "."
+	case g.settings.AudienceWithheld && code == exit.Refused:
+		return note + " Note that the inherited audience was not used, because the client uses neither the " +
+			"inherited addresses nor the inherited CA; to use it, name it with --audience."
 	case g.UsesCluster():
 		return note
 	case g.settings.Withheld:

@@ -119,7 +119,7 @@ func readLimited(path string) ([]byte, error) {
 // CheckPaths fails if a configuration file names a credential file that cannot be read. Its error gives
 // only the line. Later errors would quote the path, which may be a pasted secret.
 func (s Settings) CheckPaths() error {
-	for _, k := range Credentials {
+	for _, k := range CredentialFiles {
 		v := s.Values[k]
 		if !v.InFile {
 			continue

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"net/url"
 	"slices"
 )
@@ -10,7 +11,7 @@ import (
 
 // inheritedVariable records which values an earlier dlm has passed on. A nested dlm and the libraries
 // read it. A variable with any other value was set later, and takes precedence. The record is a URL
-// query with the credentials' paths and the fields below. For a cluster from a file it also has the
+// query with the credentials and the fields below. For a cluster from a file it also has the
 // cluster's name and addresses, so that a nested dlm does not send the credentials to another address.
 const inheritedVariable = "DLM_INHERITED_CLUSTER"
 
@@ -36,13 +37,18 @@ func (v Variable) IsRecord() bool { return v.Name == inheritedVariable }
 // Environment returns the variables with which a nested dlm or a library gets these settings without
 // reading a file.
 func (s Settings) Environment() (all []Variable) {
+	passed := Values{}
+	maps.Copy(passed, s.Values)
+	if s.JobTokenFile != "" {
+		passed[TokenFile] = Value{Text: s.JobTokenFile}
+	}
 	for _, k := range clusterKeys {
-		all = append(all, Variable{k.Variable(), s.Values[k].Text})
+		all = append(all, Variable{k.Variable(), passed[k].Text})
 	}
 	record := url.Values{fieldAddress: {s.Values[Server].Text}, fieldFile: {s.file}}
 	for _, k := range Credentials {
-		if path := s.Values[k].Text; path != "" {
-			record.Set(string(k), path)
+		if text := passed[k].Text; text != "" {
+			record.Set(string(k), text)
 		}
 	}
 	for _, k := range s.own {
@@ -111,13 +117,45 @@ func (h inheritance) newChoice(in Input, flags, vars Values) (name Value, err er
 	return f.Default, f.Err
 }
 
+// takeJobTokenFile removes from vars the token file that an enclosing `dlm lock` keeps for its audience,
+// and returns it. That file is no setting of its own, so no audience yields to it. Only if the job has
+// unset the audience does the file stay, like any other inherited one.
+func (h inheritance) takeJobTokenFile(flags, vars Values) (audience, path string) {
+	audience = h.Get(string(Audience))
+	if audience == "" || flagOrVariable(flags, vars, Audience) == "" || !h.unchanged(vars, TokenFile) {
+		return "", ""
+	}
+	path = vars[TokenFile].Text
+	delete(vars, TokenFile)
+	return audience, path
+}
+
+// dropReplacedByAudience removes the certificate and the access token that an enclosing dlm has set, if
+// an audience was given since. The audience would otherwise yield to them.
+func (h inheritance) dropReplacedByAudience(flags, vars Values) {
+	if flagOrVariable(flags, vars, Audience) == "" {
+		return
+	}
+	if h.setByDLM(vars, TokenFile) {
+		delete(vars, TokenFile)
+	}
+	if h.setByDLM(vars, Cert) && !flags.has(CertKey) {
+		delete(vars, Cert)
+		delete(vars, CertKey)
+	}
+}
+
+func flagOrVariable(flags, vars Values, k Key) string {
+	if flags.has(k) {
+		return flags[k].Text
+	}
+	return vars[k].Text
+}
+
 // dropReplacedToken removes an inherited access token if a certificate was given since. The server
 // would prefer the token.
 func (h inheritance) dropReplacedToken(flags, vars Values) {
-	cert := vars[Cert].Text
-	if flags.has(Cert) {
-		cert = flags[Cert].Text
-	}
+	cert := flagOrVariable(flags, vars, Cert)
 	if cert != "" && cert != h.Get(string(Cert)) && h.unchanged(vars, TokenFile) {
 		delete(vars, TokenFile)
 	}

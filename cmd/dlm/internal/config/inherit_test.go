@@ -1,13 +1,15 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"strings"
 	"testing"
 )
 
 // runNested runs each of the commands, which ">" separates, under the previous one. A command is a list
-// of --FLAG=VALUE and VARIABLE=VALUE. It returns the variables of the last one's job.
+// of --FLAG=VALUE and VARIABLE=VALUE. It returns the variables of the last one's job. The token file for
+// an audience is /job/AUDIENCE.
 func runNested(t *testing.T, commands string) string {
 	t.Helper()
 	files := map[string]string{
@@ -15,6 +17,7 @@ func runNested(t *testing.T, commands string) string {
 		"staging": "{default: staging, clusters: {staging: {server: 's:1'}}}",
 		"moved":   "clusters: {prod: {server: 'm:1'}}",
 		"empty":   "",
+		"github":  "{default: ci, clusters: {ci: {server: 'c:1', ca: /a, audience: aud}, dev: {server: 'd:1'}}}",
 	}
 	env := map[string]string{}
 	for command := range strings.SplitSeq(commands, ">") {
@@ -34,6 +37,9 @@ func runNested(t *testing.T, commands string) string {
 		s, err := Merge(Input{flags, env, func() []File { return []File{f} }})
 		if err != nil {
 			return err.Error()
+		}
+		if s.Values[Audience].Text != "" {
+			s.JobTokenFile = cmp.Or(s.JobTokenFile, "/job/"+s.Values[Audience].Text)
 		}
 		for _, v := range s.Environment() {
 			env[v.Name] = v.Value
@@ -85,6 +91,47 @@ func TestSettingsInsideAJob(t *testing.T) {
 		"CLUSTER=prod > --cluster=dev >":           "d:1",
 		"SERVER=x:1 TOKEN_FILE=/own --cluster=dev": "d:1",
 		"TOKEN_FILE=/own > --cluster=dev":          "d:1",
+	} {
+		if got := runNested(t, commands); got != want {
+			t.Errorf("%s: the job gets %q, want %q", commands, got, want)
+		}
+	}
+}
+
+func TestAudienceIsACredential(t *testing.T) {
+	for commands, want := range map[string]string{
+		// It is passed on with its token file.
+		"--server=x:1 --audience=a >":           "x:1 /job/a a",
+		"SERVER=x:1 AUDIENCE=a > >":             "x:1 /job/a a",
+		"CLUSTERS_FILE=github > >":              "c:1 /a /job/aud aud",
+		"--server=x:1 --audience=a > AUDIENCE=": "x:1 /job/a",
+		// It yields to a certificate or a token file that the user has named.
+		"SERVER=x:1 AUDIENCE=a TOKEN_FILE=/own":         "x:1 /own",
+		"SERVER=x:1 AUDIENCE=a --cert=/c >":             "x:1 /c",
+		"SERVER=x:1 --audience=a TOKEN_FILE=/own":       "x:1 /own",
+		"SERVER=x:1 TOKEN_FILE=/own > AUDIENCE=a":       "x:1 /own",
+		"CLUSTERS_FILE=github TOKEN_FILE=/own":          "c:1 /a /own",
+		"CLUSTERS_FILE=github > CERT=/c":                "c:1 /a /c",
+		"--server=x:1 --audience=a > TOKEN_FILE=/own >": "x:1 /own",
+		"--server=x:1 --audience=a > --cert=/c":         "x:1 /c",
+		// It replaces a cluster's or an inherited credential.
+		"AUDIENCE=a":     "p:1 /job/a a",
+		"> --audience=a": "p:1 /job/a a",
+		"--server=x:1 --token-file=/x > AUDIENCE=a":             "x:1 /job/a a",
+		"--server=x:1 --cert=/c --key=/k > --audience=a":        "x:1 /job/a a",
+		"--server=x:1 --audience=a > AUDIENCE=b":                "x:1 /job/b b",
+		"SERVER=x:1 TOKEN_FILE=/own --token-file= --audience=a": "x:1 /job/a a",
+		// An inherited one stays with its addresses or its CA, and so does its token file.
+		"--server=x:1 --audience=a > --server=y:1":                 "y:1",
+		"--server=x:1 --audience=a > > SERVER=y:1 >":               "y:1",
+		"--server=x:1 --audience=a > AUDIENCE= SERVER=y:1":         "y:1",
+		"--server=x:1 --audience=a > CLUSTER=dev":                  "dev d:1",
+		"--server=x:1 --audience=a > --server=y:1 --audience=a":    "y:1 /job/a a",
+		"--server=x:1 --ca=/a --audience=a > --server=y:1":         "y:1 /a /job/a a",
+		"--server=x:1 --ca=/a --audience=a > --server=y:1 --ca=/b": "y:1 /b",
+		"CLUSTERS_FILE=github > SERVER=y:1":                        "y:1",
+		"CLUSTERS_FILE=github > --cluster=dev":                     "d:1",
+		"SERVER=x:1 AUDIENCE=a > SERVER=y:1":                       "y:1 /job/a a",
 	} {
 		if got := runNested(t, commands); got != want {
 			t.Errorf("%s: the job gets %q, want %q", commands, got, want)

@@ -15,11 +15,14 @@ const (
 	Cert      Key = "cert"
 	CertKey   Key = "key"
 	TokenFile Key = "token-file"
+	Audience  Key = "audience"
 )
 
 var (
-	// Credentials are the settings that name files.
-	Credentials = []Key{CA, Cert, CertKey, TokenFile}
+	// CredentialFiles are the settings that name files.
+	CredentialFiles = []Key{CA, Cert, CertKey, TokenFile}
+	// Credentials are the settings with which a client and its servers authenticate each other.
+	Credentials = append(slices.Clip(CredentialFiles), Audience)
 	// clusterKeys are the settings that a cluster may have in a file.
 	clusterKeys = append([]Key{Server}, Credentials...)
 	// Keys are all settings.
@@ -45,6 +48,11 @@ type Values map[Key]Value
 func (v Values) has(k Key) bool {
 	_, ok := v[k]
 	return ok
+}
+
+// Authenticates reports whether the settings give the client an identity.
+func (v Values) Authenticates() bool {
+	return v[Cert].Text != "" || v[TokenFile].Text != "" || v[Audience].Text != ""
 }
 
 // addresses splits a comma-separated list.

@@ -33,7 +33,11 @@ type Settings struct {
 	// does not list the address in Server.
 	Withheld bool
 	// TokenWithheld is set if the job has inherited an access token that these servers must not get.
-	TokenWithheld bool
+	// AudienceWithheld says the same of the tokens for an inherited audience.
+	TokenWithheld, AudienceWithheld bool
+	// JobTokenFile is the file in which a `dlm lock` keeps a token for the audience in Values, or "".
+	// Environment passes it on as the token file, for the libraries.
+	JobTokenFile string
 	// listed is the applied cluster's list of addresses, of which Server may be a part.
 	listed string
 	// Environment also passes these on to nested commands:
@@ -48,8 +52,10 @@ type Settings struct {
 func Merge(in Input) (Settings, error) {
 	flags, vars := given(in)
 	h := parseInheritance(in.Env[inheritedVariable])
+	jobAudience, jobTokenFile := h.takeJobTokenFile(flags, vars)
+	h.dropReplacedByAudience(flags, vars)
 	h.dropReplacedToken(flags, vars)
-	hasToken := vars.has(TokenFile)
+	hasToken, hasAudience := vars.has(TokenFile), vars.has(Audience)
 	own := maps.Clone(vars)
 	maps.DeleteFunc(own, func(k Key, _ Value) bool { return k != Name && h.setByDLM(vars, k) })
 	chosen, err := h.newChoice(in, flags, vars)
@@ -79,20 +85,29 @@ func Merge(in Input) (Settings, error) {
 		return Settings{}, err
 	}
 	s := combine(flags, vars, cluster, outer)
-	if hasToken && s.leavesOriginOfToken(in) {
+	withholdsToken := hasToken && s.leavesOrigin(jobtoken.Find, in)
+	withholdsAudience := hasAudience && s.leavesOrigin(jobtoken.FindAudience, in)
+	if withholdsToken {
 		delete(vars, TokenFile)
-		s = combine(flags, vars, cluster, outer) // a named cluster may have its own access token
-		s.TokenWithheld = !s.Values.has(TokenFile)
+	}
+	if withholdsAudience {
+		delete(vars, Audience)
+	}
+	s = combine(flags, vars, cluster, outer) // a named cluster may have its own credentials
+	s.TokenWithheld = withholdsToken && !s.Values.has(TokenFile) && !s.Values.has(Audience)
+	s.AudienceWithheld = withholdsAudience && !s.Values.Authenticates()
+	if s.Values[Audience].Text == jobAudience {
+		s.JobTokenFile = jobTokenFile
 	}
 	s.file = in.Env[FileVariable]
 	s.keepOwn(own, flags, cluster)
 	return s, nil
 }
 
-// leavesOriginOfToken reports whether the job has inherited an access token that was meant for other
-// servers than the chosen ones.
-func (s Settings) leavesOriginOfToken(in Input) bool {
-	origin, inherited := jobtoken.Find(func(name string) string { return in.Env[name] })
+// leavesOrigin reports whether the job has inherited a credential that was meant for other servers than
+// the chosen ones. find says which credential.
+func (s Settings) leavesOrigin(find func(getenv func(string) string) (jobtoken.Origin, bool), in Input) bool {
+	origin, inherited := find(func(name string) string { return in.Env[name] })
 	return inherited && !origin.Admits(s.Values[Server].Text, s.Values[CA].Text)
 }
 
@@ -134,10 +149,12 @@ func combine(flags, vars, cluster, outer Values) Settings {
 			s.Values[k] = vars[k]
 		}
 	}
+	s.Values.dropOverruledAudience()
 	applies := cluster != nil && (!s.Values.has(Server) || cluster.lists(s.Values[Server].Text))
 	if applies {
 		s.listed = cluster[Server].Text
 		s.Values.fillFrom(cluster)
+		s.Values.dropOverruledAudience()
 		return s
 	}
 	s.Withheld = cluster != nil
@@ -145,8 +162,7 @@ func combine(flags, vars, cluster, outer Values) Settings {
 		s.Values[Server] = Value{Text: DefaultServer, Source: DefaultSource}
 	}
 	// A script with its own credentials may have set DLM_CA to the inherited value. A CA is no secret.
-	authenticates := s.Values[Cert].Text != "" || s.Values[TokenFile].Text != ""
-	if authenticates && outer.has(CA) && !s.Values.has(CA) {
+	if s.Values.Authenticates() && outer.has(CA) && !s.Values.has(CA) {
 		s.Values[CA] = outer[CA]
 	}
 	return s
@@ -238,12 +254,21 @@ func disagreement(v, cluster Values) error {
 		v[Server].Source, v[Name].Text, cluster[Server].Source, v[Name].Source)
 }
 
-// fillFrom adds the cluster's settings that v lacks. If v has a certificate it gets no access token, and
-// vice versa, because the second credential could change the client's identity or be unreadable.
+// dropOverruledAudience lets an audience yield to a certificate or a token file.
+func (v Values) dropOverruledAudience() {
+	if v[Cert].Text != "" || v[CertKey].Text != "" || v[TokenFile].Text != "" {
+		delete(v, Audience)
+	}
+}
+
+// fillFrom adds the cluster's settings that v lacks. If v has a certificate, a token file or an audience,
+// it gets neither of the others, because a second credential could change the client's identity or be
+// unreadable.
 func (v Values) fillFrom(cluster Values) {
 	hasCert := v[Cert].Text != "" || v[CertKey].Text != ""
-	hasToken := v[TokenFile].Text != ""
-	replaced := map[Key]bool{TokenFile: hasCert, Cert: hasToken && !hasCert, CertKey: hasToken && !hasCert}
+	hasAudience := v[Audience].Text != ""
+	hasToken := v[TokenFile].Text != "" || hasAudience
+	replaced := map[Key]bool{TokenFile: hasCert || hasAudience, Cert: hasToken && !hasCert, CertKey: hasToken && !hasCert}
 	for _, k := range Keys {
 		if cluster.has(k) && !v.has(k) && !replaced[k] {
 			v[k] = cluster[k]

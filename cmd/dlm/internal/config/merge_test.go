@@ -132,11 +132,15 @@ func model(flags, vars map[Key]string, files []File) map[Key]string {
 	}
 	if vars[Cert]+vars[CertKey] != "" {
 		delete(want, TokenFile)
-	} else if vars[TokenFile] != "" {
+	} else if vars[TokenFile]+vars[Audience] != "" {
 		delete(want, Cert)
 		delete(want, CertKey)
+		delete(want, TokenFile)
 	}
 	maps.Copy(want, vars)
+	if want[Cert]+want[CertKey]+want[TokenFile] != "" {
+		delete(want, Audience)
+	}
 	maps.DeleteFunc(want, func(k Key, text string) bool { return k == Name || text == "" })
 	return want
 }
@@ -193,7 +197,7 @@ func TestNestedCommands(t *testing.T) {
 }
 
 func checkCredentialsStay(t *rapid.T, s Settings) {
-	for _, k := range []Key{Cert, CertKey, TokenFile} {
+	for _, k := range []Key{Cert, CertKey, TokenFile, Audience} {
 		listed, _, fromFile := strings.Cut(s.Values[k].Text, "@")
 		if fromFile && !within(s.Values[Server].Text, listed) {
 			t.Fatalf("%s %s goes to %s", k, s.Values[k].Text, s.Values[Server].Text)

@@ -27,11 +27,11 @@ const (
 	outageAllowance = time.Hour
 )
 
-// A Store is the copy for one session and one token file. Each token file has its own copy, because it
+// A Store is the copy for one session and one source of JWTs. Each source has its own copy, because it
 // may belong to another identity.
 type Store struct {
-	TokenFile string
-	Session   uint64
+	Source  string // such as the absolute path of a token file
+	Session uint64
 }
 
 func directory() string {
@@ -44,12 +44,11 @@ func directory() string {
 
 // path returns the file of the copy. It is not usable if another user could read or replace that file.
 func (s Store) path() (path string, usable bool) {
-	if s.TokenFile == "" || s.Session == 0 {
+	if s.Source == "" || s.Session == 0 {
 		return "", false
 	}
-	source, err := filepath.Abs(s.TokenFile)
-	hash, dir := sha256.Sum256([]byte(source)), directory()
-	return filepath.Join(dir, fmt.Sprintf("%d-%x", s.Session, hash[:8])), err == nil && isPrivate(dir)
+	hash, dir := sha256.Sum256([]byte(s.Source)), directory()
+	return filepath.Join(dir, fmt.Sprintf("%d-%x", s.Session, hash[:8])), isPrivate(dir)
 }
 
 func onlyJWTs(tokens []string) []string {

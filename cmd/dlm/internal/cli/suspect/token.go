@@ -9,7 +9,7 @@ import (
 )
 
 // variables are the environment variables that take a file, a number or an address.
-var variables = []string{"DLM_TOKEN", "DLM_TOKEN_FILE", "DLM_SESSION", "DLM_SERVER", "DLM_CA", "DLM_CERT", "DLM_KEY"}
+var variables = []string{"DLM_TOKEN", "DLM_TOKEN_FILE", "DLM_SESSION", "DLM_SERVER", "DLM_CA", "DLM_CERT", "DLM_KEY", "DLM_AUDIENCE"}
 
 // MisplacedToken returns advice if dlm has been given an access token where it takes none, or else "".
 func MisplacedToken(cmd *cobra.Command, args []string) string {

@@ -284,6 +284,12 @@ func runLock(
 		finish(locks, client.Outcome{End: client.NotStarted})
 		return errCannotDisable(l.Name())
 	}
+	tokenFile, err := g.KeepTokenFile() // it sets DLM_TOKEN_FILE, so it precedes the job's environment
+	if err != nil {
+		finish(locks, client.Outcome{End: client.NotStarted})
+		return err
+	}
+	defer tokenFile.Remove()
 	nested := supervise.NewNested()
 	sockets, err := enclosing.Listen(locks, f.entry(0), nested)
 	if err != nil {
@@ -299,7 +305,7 @@ func runLock(
 	}
 	last := len(held) - 1
 	env := held[last].Environment(l.Slots(), l.NamedSlots(), held[:last]...)
-	left := orphan{session: s.ID(), server: g.Server, socket: held[last].Path}
+	left := orphan{session: s.ID(), server: g.Server, socket: held[last].Path, tokenFile: tokenFile.Path()}
 	if f.AtLeast > 0 {
 		left.session = 0 // a close would cut the minimum hold time short, and an expiry does not
 	}
@@ -311,6 +317,7 @@ func runLock(
 		Stderr: stdio.Stderr, Explain: lossReason,
 	})
 	sockets.Close() // before the release, which may be slow: a dlm killed then must leave no socket
+	tokenFile.Remove()
 	code, lost := result.Code, result.Lost
 	if lost == nil {
 		lost = supervise.Loss(locks)

@@ -25,13 +25,13 @@ func NewEnv(g *cli.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   EnvVerb + " [CLUSTER]",
 		Short: "Print a cluster's settings as shell variables",
-		Long: `Prints shell commands that set DLM_SERVER, DLM_CA, DLM_CERT, DLM_KEY and DLM_TOKEN_FILE to the
+		Long: `Prints shell commands that set DLM_SERVER, DLM_CA, DLM_CERT, DLM_KEY, DLM_TOKEN_FILE and DLM_AUDIENCE to the
 settings of a cluster in the configuration files, for programs that use a client library.
 
 They unset the credentials that the cluster lacks, and any earlier choice of a cluster. dlm contacts no
 server.
 
-Flags replace a cluster's settings, but the present values of the five variables do not. If dlm fails,
+Flags replace a cluster's settings, but the present values of these variables do not. If dlm fails,
 it prints a command that fails too.
 
 Without CLUSTER, dlm prints the cluster of --cluster or DLM_CLUSTER. Otherwise it prints the settings in

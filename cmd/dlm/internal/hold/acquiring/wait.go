@@ -18,12 +18,15 @@ import (
 func OpenSession(
 	ctx context.Context, g *cli.Globals, f *Flags, opts ...client.SessionOption,
 ) (*client.Client, *client.Session, error) {
+	ctx, cancelWait := f.WithWaitDeadline(ctx)
+	defer cancelWait()
+	if err := g.SignIn(ctx); err != nil {
+		return nil, nil, err
+	}
 	c, err := g.Dial()
 	if err != nil {
 		return nil, nil, err
 	}
-	ctx, cancelWait := f.WithWaitDeadline(ctx)
-	defer cancelWait()
 	var s *client.Session
 	open := func(ctx context.Context) (err error) {
 		s, err = f.Owner.open(ctx, c, append(opts, client.WithConfirmByHand(), client.WithTTL(f.Ttl))...)

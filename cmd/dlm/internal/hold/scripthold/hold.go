@@ -119,6 +119,11 @@ func AttachForWait(
 	if !first {
 		f = &acquiring.Flags{}
 	}
+	signIn, cancel := f.WithWaitDeadline(ctx)
+	defer cancel()
+	if err := g.SignIn(signIn); err != nil {
+		return nil, err
+	}
 	return attachWithin(ctx, g, f, session)
 }
 

@@ -9,6 +9,7 @@ import (
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cli/exit"
+	"dlm/cmd/dlm/internal/cli/githubtoken"
 	"dlm/cmd/internal/human"
 	"dlm/cmd/internal/redact"
 	"dlm/internal/jwttext"
@@ -19,6 +20,12 @@ import (
 func Report(g *cli.Globals, err error, code int) string {
 	if sig := (*exit.SignalCause)(nil); errors.As(err, &sig) {
 		return "dlm: " + sig.Error()
+	}
+	if errors.Is(err, githubtoken.ErrNoToken) { // no server was called
+		return "dlm: " + Text(err)
+	}
+	if errors.Is(err, client.ErrTokenExpired) && exit.IsDenied(err) && g.UsesAudience() {
+		err = WithHint(err, "GitHub has not issued a new token yet. An expired one keeps its locks, but cannot start new work.")
 	}
 	if code == exit.Refused && !exit.IsDenied(err) {
 		if jwttext.Contains(g.Credentials.Token()) {
