@@ -16,6 +16,9 @@
 // Some recipes also promise an order, a newest build or a device. Their own tests run several jobs at
 // once, and kill or cancel one of them, or kill the leader.
 //
+// The recipes for pipelines also run with GitHub's tokens, which expire at drawn moments. So do those of
+// the last release, which must work while their token lasts.
+//
 // No flaw depends on a duration. The test waits for each right reaction, and its pauses only give a
 // wrong one the time to show. Every TTL is raised to an hour.
 //

@@ -66,7 +66,7 @@ func (f fault) harmless() bool { return f == leaderKilled || f == repeated || f 
 func (f fault) appliesTo(p phase) bool {
 	switch p {
 	case signingIn:
-		return f.cancels() && !f.childrenFirst() // only GitHub's recipe has this phase
+		return f.cancels() && !f.childrenFirst() // only 0.12's recipe for GitHub has this phase
 	case waiting:
 		return f != workFails && f != daemonLeft
 	}

@@ -131,7 +131,7 @@ func TestHarnessRejectsWeakerRecipes(t *testing.T) {
 		{"script", signalTrap, "dash", holding, termToGroup, leavesLock},
 		{"script", `dlm (renew|append).*| \|\| exit \$\?`, "dash", holding, revoked, hidesFailure},
 		{"github", `exec `, "bash", waiting, githubInTime, startsCancelled},
-		{"github", `trap .*`, "bash", signingIn, githubInTime, startsCancelled},
+		{"github-0.12", `trap .*`, "bash", signingIn, githubInTime, startsCancelled},
 		{"steps", buildLock, "bash", holding, noSignal, overlap},
 		{"steps", buildLock, "bash", waiting, noSignal, leavesLock},
 		{"steps", buildLock, "dash", holding, repeated, overlap},

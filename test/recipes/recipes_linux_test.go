@@ -123,19 +123,11 @@ var recipes = []recipe{
 	},
 	{
 		name: "github", page: "docs/workloads.md", heading: "GitHub Actions", lock: "deploy/shop",
-		read: func(s section) job {
-			var workflow struct {
-				Jobs map[string]struct{ Steps []struct{ Run string } }
-			}
-			s.yaml("runs-on", &workflow)
-			steps := workflow.Jobs["deploy"].Steps
-			return script(steps[len(steps)-1].Run)
-		},
-		stopsWork: true, phases: []phase{signingIn, waiting, holding}, special: []fault{noSignal},
-		caveats: []caveat{
-			whenKilled("its lock can stay for the TTL"),
-			inContainer("It can still start to deploy, and is killed with the container"),
-		},
+		read: githubRecipe, stopsWork: true, phases: always, special: []fault{noSignal}, caveats: githubCaveats,
+	},
+	{
+		name: "github-0.12", page: lastManual, heading: "GitHub Actions", lock: "deploy/shop",
+		read: githubRecipe, stopsWork: true, phases: []phase{signingIn}, special: []fault{noSignal}, caveats: githubCaveats,
 	},
 	{
 		name: "gitlab", page: "docs/workloads.md", heading: "GitLab", lock: "deploy/shop",
@@ -204,6 +196,31 @@ var recipes = []recipe{
 
 func recipeNamed(name string) recipe {
 	return recipes[slices.IndexFunc(recipes, func(r recipe) bool { return r.name == name })]
+}
+
+// lastManual has the last release's recipes for pipelines.
+const lastManual = "test/recipes/testdata/manual-0.12.txt"
+
+var githubCaveats = []caveat{
+	whenKilled("its lock can stay for the TTL"),
+	inContainer("It can still start to deploy, and is killed with the container"),
+}
+
+// githubJob is the job of the manual's workflow.
+type githubJob struct {
+	Env   map[string]string
+	Steps []struct{ Run string }
+}
+
+func readGitHubJob(s section) githubJob {
+	var workflow struct{ Jobs map[string]githubJob }
+	s.yaml("runs-on", &workflow)
+	return workflow.Jobs["deploy"]
+}
+
+func githubRecipe(s section) job {
+	steps := readGitHubJob(s).Steps
+	return script(steps[len(steps)-1].Run)
 }
 
 func stepsRecipe(s section) job {

@@ -39,12 +39,16 @@ type site struct {
 	proxy   string // the address of nginx, if it runs
 }
 
-func newSite(t *testing.T, members int) *site {
+func needPrograms(t *testing.T) {
 	for _, program := range []string{"bash", "dash", "curl", "jq"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("SKIPPED: the recipes need %s", program)
 		}
 	}
+}
+
+func newSite(t *testing.T, members int) *site {
+	needPrograms(t)
 	built := programs.Dir(t)
 	cluster, err := rig.NewCluster(filepath.Join(built, "server"), t.TempDir(), members)
 	check(t, err)
@@ -63,7 +67,7 @@ func newSite(t *testing.T, members int) *site {
 	check(t, err)
 	t.Cleanup(s.client.Leave)
 
-	// These servers have no TLS, and so take no tokens; test/workloads covers those. The default
+	// These servers have no TLS, and so take no tokens; see githubSite for those. The default
 	// --connect-timeout is too short for a busy machine.
 	dlm := "#!/bin/sh\nunset DLM_TOKEN_FILE\nexec '" + built + "/dlm' --connect-timeout 5m \"$@\"\n"
 	check(t, rig.WriteProgram(filepath.Join(s.bin, "dlm"), []byte(dlm)))

@@ -134,15 +134,21 @@ func (tr *trial) environment(dir, issuer string) []string {
 	if tr.recipe.viaNginx {
 		servers = tr.site.proxy
 	}
+	temp := runnerTemp(dir)
+	check(tr.t, os.MkdirAll(temp, 0o700))
 	return []string{
-		"PATH=" + tr.site.bin + ":" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "RUNNER_TEMP=" + dir,
+		"PATH=" + tr.site.bin + ":" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "RUNNER_TEMP=" + temp, "HOLDS=" + temp,
 		"DLM_SERVER=" + servers, "DLM_CLUSTERS_FILE=" + os.DevNull, envWork + "=" + tr.work.address,
 		"ACTIONS_ID_TOKEN_REQUEST_URL=" + issuer + "/?api-version=2.0", "ID_TOKEN=token",
 		fmt.Sprintf("CI_JOB_ID=%d-%s", os.Getpid(), tr.lock),
 		"BUILD=" + build, "CLASS=normal",
-		"BUILD_URL=https://ci.example/1", "CI_JOB_URL=https://ci.example/1", "GITHUB_SERVER_URL=https://ci.example",
+		"BUILD_URL=https://ci.example/1", "JENKINS_URL=https://ci.example/",
+		"CI_JOB_URL=https://ci.example/1", "GITHUB_SERVER_URL=https://ci.example",
 	}
 }
+
+// runnerTemp returns a job's temporary directory, which lies beside its workspace.
+func runnerTemp(workspace string) string { return workspace + "@tmp" }
 
 func (tr *trial) state() client.LockInfo {
 	info, err := tr.site.client.GetLock(tr.t.Context(), tr.lock)

@@ -16,7 +16,7 @@ import (
 )
 
 func TestGitHubActions(t *testing.T) {
-	need(t, "actionlint", "curl", "jq")
+	need(t, "actionlint")
 	text := manualBlock(t, "GitHub Actions")
 	lint := exec.Command("actionlint", "-")
 	lint.Stdin = strings.NewReader(text)
@@ -25,6 +25,7 @@ func TestGitHubActions(t *testing.T) {
 	var workflow struct {
 		Jobs map[string]struct {
 			Environment string
+			Env         map[string]string
 			Steps       []struct{ Run string }
 		}
 	}
@@ -47,6 +48,7 @@ func TestGitHubActions(t *testing.T) {
 			t.Cleanup(runner.Close)
 			return []string{
 				"ACTIONS_ID_TOKEN_REQUEST_URL=" + runner.URL + "/?api-version=2.0", "ACTIONS_ID_TOKEN_REQUEST_TOKEN=job",
+				"DLM_AUDIENCE=" + job.Env["DLM_AUDIENCE"],
 				"RUNNER_TEMP=" + t.TempDir(), "GITHUB_SERVER_URL=https://ci.example", "GITHUB_REPOSITORY=acme/shop", "GITHUB_RUN_ID=7",
 			}
 		},
