@@ -59,6 +59,9 @@ const (
 	tokensNeedRules = Version11 // an access token has the operate permission only if a rule gives it
 
 	detailedRefusals = Version12 // a refusal says how a kept hold ended, and a timeout how many waiters were ahead
+	freedInHistory   = Version12 // a history record says until when its revoked or kept hold blocked the lock
+	paddedReasons    = Version12 // removing a slot's reason ignores the white space around its text
+	separateDrains   = Version12 // a change must not confuse the empty reasons of different changes
 )
 
 // has reports whether the entry that is being applied, or else the last one, follows a rule.

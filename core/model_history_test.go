@@ -37,6 +37,14 @@ func (m *model) recordRevocation(h *mHold, why string) {
 	}
 }
 
+func (m *model) recordFreed(h *mHold) {
+	for _, e := range m.history {
+		if m.version >= core.Version12 && h.revoked && e.GetToken() == h.token && e.GetEnded() < m.now {
+			e.FreedUnixMillis = m.date
+		}
+	}
+}
+
 func (m *model) reportExit(s *mSession, op *dlmv1.ReportExit) dlmv1.Reason {
 	if m.version < core.Version4 {
 		return dlmv1.Reason_REASON_UNSUPPORTED

@@ -306,6 +306,7 @@ func (m *model) pumpEach(left []string) {
 func (m *model) drop(h *mHold, involuntary bool) {
 	m.holds = slices.DeleteFunc(m.holds, func(o *mHold) bool { return o == h })
 	m.unreplaceable(h)
+	m.recordFreed(h)
 	lock, delay := h.ask.GetLock(), h.ask.GetLockDelayNanos()
 	if delay > 0 && (involuntary || h.revoked) {
 		if until := m.now + delay; until > m.delayed(lock) {

@@ -302,7 +302,8 @@ func (m *model) info(lock string) *dlmv1.LockInfo {
 		s := m.session(h.session)
 		holder := &dlmv1.Holder{
 			Session: s.id, Label: s.open.GetLabel(), Mode: h.ask.GetMode(), Token: h.token, Value: h.value,
-			Granted: h.granted, HoldDeadline: h.deadline, SessionDeadline: s.deadline, Revoked: h.revoked, Weight: weight(h.ask), Slots: h.ranges(),
+			BeganUnixMillis: h.date,
+			Granted:         h.granted, HoldDeadline: h.deadline, SessionDeadline: s.deadline, Revoked: h.revoked, Weight: weight(h.ask), Slots: h.ranges(),
 		}
 		info.Taken += holder.Weight
 		if h.revoked {

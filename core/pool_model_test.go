@@ -24,6 +24,7 @@ type modelSlot struct {
 	rack    int
 	dirty   bool
 	reasons []string // oldest first
+	drain   uint64   // the date of the change that gave it the empty reason
 }
 
 func (s *modelSlot) attributes() string { return fmt.Sprint("rack=", s.rack) }
@@ -93,12 +94,35 @@ func (m *poolModel) choose(t *rapid.T, op *dlmv1.ChangePool) (chosen []*modelSlo
 
 func (m *poolModel) disable(t *rapid.T, pool string) {
 	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_DISABLE, Why: drawWhy.Draw(t, "why")}
-	for _, s := range m.choose(t, op) {
-		if !slices.Contains(s.reasons, op.Why) {
-			s.reasons = append(s.reasons, op.Why)
+	chosen := m.choose(t, op)
+	if op.Why == "" && len(drainsOf(chosen)) > 1 {
+		m.expect(t, op, dlmv1.Reason_REASON_INVALID)
+		return
+	}
+	m.date++
+	for _, s := range chosen {
+		if slices.Contains(s.reasons, op.Why) {
+			continue
+		}
+		s.reasons = append(s.reasons, op.Why)
+		if op.Why == "" {
+			s.drain = m.date
 		}
 	}
 	m.expect(t, op, ok)
+}
+
+// drainsOf returns the changes that gave slots the empty reason. 0 stands for the slots that lack it.
+func drainsOf(slots []*modelSlot) map[uint64]bool {
+	drains := map[uint64]bool{}
+	for _, s := range slots {
+		if slices.Contains(s.reasons, "") {
+			drains[s.drain] = true
+		} else {
+			drains[0] = true
+		}
+	}
+	return drains
 }
 
 func (m *poolModel) enable(t *rapid.T, pool string) {
@@ -113,6 +137,12 @@ func (m *poolModel) enable(t *rapid.T, pool string) {
 	chosen := m.choose(t, op)
 	hasSeveral := func(s *modelSlot) bool { return len(s.reasons) > 1 }
 	if op.Removes == dlmv1.ChangePool_REMOVES_ONLY && slices.ContainsFunc(chosen, hasSeveral) {
+		m.expect(t, op, dlmv1.Reason_REASON_INVALID)
+		return
+	}
+	drains := drainsOf(chosen)
+	delete(drains, 0)
+	if byText && op.Why == "" && (op.WholePool || op.Selector != "") && len(drains) > 1 {
 		m.expect(t, op, dlmv1.Reason_REASON_INVALID)
 		return
 	}

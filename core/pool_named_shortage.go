@@ -33,8 +33,8 @@ func (p *pool) shortage(d claims.Demand) *dlmv1.Shortage {
 	s := &dlmv1.Shortage{
 		Selector: string(d.Selector), Needed: d.Weight, InService: n.usable(d).Len(),
 		Waiters: uint64(n.queue.Waiting(d)), Disabled: make([]uint64, 0, disabled.Len()),
-		Reasons: dlmv1.ListReasons(p.disabled, disabled.Has),
 	}
+	s.Reasons, s.MoreReasons = p.listReasons(disabled.Has)
 	if d.Below < anySlot {
 		s.SlotsBelow = d.Below
 	}

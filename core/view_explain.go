@@ -88,7 +88,7 @@ func (e *explainer) obstacle(w *waiter) *dlmv1.Obstacle {
 	l, own := w.lock, e.shortfallOf(w)
 	o := &dlmv1.Obstacle{Lock: l.name, DelayedUntil: l.delayedUntil(), MissingSlots: own.missingSlots}
 	if own.missingSlots > 0 {
-		o.DisabledReasons = e.c.pools.find(l.name).reasonsBelow(w.options.permits)
+		o.DisabledReasons, o.MoreReasons = e.c.pools.find(l.name).reasonsBelow(w.options.permits)
 	}
 	available := own == (shortfall{}) && l.delay == nil
 	var ahead shortfall

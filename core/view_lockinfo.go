@@ -111,7 +111,7 @@ func briefHolderInfo(h *hold) *dlmv1.Holder {
 	info := &dlmv1.Holder{
 		Session: s.id, Label: s.label, Who: permission.ClientName(s.who), SessionDeadline: s.deadline(),
 		Mode: h.mode, Token: h.token, Granted: h.granted, HoldDeadline: h.deadline(), Revoked: h.revoked,
-		Weight: options.weight,
+		Weight: options.weight, BeganUnixMillis: h.grantedDate,
 	}
 	if h.kept() {
 		info.Kept, info.Expired = true, options.kept == keptLost

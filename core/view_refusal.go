@@ -173,14 +173,18 @@ func (c *Core) appendPlace(b []byte, w *waiter) []byte {
 func (c *Core) appendShortage(b []byte, w *waiter) []byte {
 	p := c.pools.find(w.lock.name)
 	var reasons []string
+	var more bool
 	if p.named == nil {
-		reasons = p.reasonsBelow(w.options.permits)
+		reasons, more = p.reasonsBelow(w.options.permits)
 	} else {
-		reasons = dlmv1.ListReasons(p.disabled, p.named.queue.Matches(w.options.demand()).Has)
+		reasons, more = p.listReasons(p.named.queue.Matches(w.options.demand()).Has)
 	}
 	b = append(b, "too few of the slots that it can use are in service"...)
 	if len(reasons) > 0 {
 		b = append(append(b, "; disabled for "...), quoteAll(reasons)...)
+	}
+	if more {
+		b = append(b, " and other reasons"...)
 	}
 	return b
 }

@@ -161,3 +161,21 @@ func shortLease(t *testing.T, c *client.Client) *client.Lock {
 		}
 	}
 }
+
+func TestDatesOfAHoldIncludeAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := dlmtest.Start(t)
+		_, err := session(t, server.Client(), client.WithTTL(time.Hour)).Lock(t.Context(), "job")
+		must(t, err)
+		began := time.Now()
+		server.Crash()
+		time.Sleep(70 * time.Second)
+		server.Restart()
+		l, err := server.Client().GetLock(t.Context(), "job")
+		must(t, err)
+		got := time.Duration(l.UnixMillis-l.GetHolders()[0].GetBeganUnixMillis()) * time.Millisecond
+		if (got - time.Since(began)).Abs() > time.Second {
+			t.Errorf("the hold began %v before the read, want %v", got, time.Since(began))
+		}
+	})
+}

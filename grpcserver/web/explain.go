@@ -23,6 +23,7 @@ type obstacle struct {
 	Shortage *shortage `json:"shortage,omitempty" doc:"In a named pool, the cause of missing_slots."`
 
 	DisabledReasons []string `json:"disabled_reasons,omitempty" doc:"In a pool without names, with missing_slots: up to 3 different reasons of the disabled slots."`
+	MoreReasons     bool     `json:"more_reasons,omitempty" doc:"True if there are further reasons."`
 }
 
 func explainedWaiterOf(w *dlmv1.Waiter, why *dlmv1.WaitExplanation, stamp uint64) party {
@@ -48,7 +49,7 @@ func obstacleOf(o *dlmv1.Obstacle, stamp uint64) obstacle {
 		Lock: o.GetLock(), Holders: []party{}, UnlistedHolders: o.GetUnlistedHolders(),
 		DelaySecs: secs(stamp, o.GetDelayedUntil()), OnlyBehind: o.GetOnlyBehind(),
 		MissingSlots: o.GetMissingSlots(), MissingSlotsAhead: o.GetMissingSlotsAhead(),
-		Shortage: shortageOf(o.GetShortage()), DisabledReasons: o.GetDisabledReasons(),
+		Shortage: shortageOf(o.GetShortage()), DisabledReasons: o.GetDisabledReasons(), MoreReasons: o.GetMoreReasons(),
 	}
 	if o.GetBehind() != nil {
 		v.Behind = new(waiterOf(o.GetBehind(), stamp))

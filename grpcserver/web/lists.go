@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	dlmv1 "dlm/api/dlm/v1"
+	"dlm/internal/holdend"
 	"dlm/internal/memberid"
 )
 
@@ -47,7 +48,8 @@ type party struct {
 	Token       uint64   `json:"token,omitempty" doc:"Holder's fencing token."`
 	Value       string   `json:"value,omitempty" doc:"Holder's value, if it is valid UTF-8."`
 	ValueBase64 string   `json:"value_base64,omitempty" doc:"Holder's value, base64-encoded, if it is not valid UTF-8."`
-	AgeSecs     float64  `json:"age_seconds" doc:"Time since the grant, or since the wait began."`
+	Began       string   `json:"began,omitempty" doc:"Time of a holder's grant by the leader's clock, in RFC 3339. Absent if unknown."`
+	AgeSecs     float64  `json:"age_seconds" doc:"Time since the grant, or since the wait began, without the time in which the cluster had no leader."`
 	LeftSecs    float64  `json:"lease_seconds,omitempty" doc:"Time until the hold expires unless it is renewed. Holders only."`
 	LimitSecs   float64  `json:"limit_seconds,omitempty" doc:"Time until the hold limit ends the hold, even if its session is renewed. Only for holders with one."`
 	TimeoutSecs float64  `json:"timeout_seconds,omitempty" doc:"Time until the wait times out. Only for waiters with a timeout."`
@@ -91,6 +93,7 @@ func holderOf(x *dlmv1.Holder, stamp uint64) party {
 		Session: x.GetSession(), Label: x.GetLabel(), Client: x.GetWho(), Mode: modeName(x.GetMode()), Weight: x.GetWeight(), Token: x.GetToken(),
 		AgeSecs: secs(x.GetGranted(), stamp), LeftSecs: secs(stamp, until), Revoked: x.GetRevoked(), Slots: dlmv1.SlotNumbers(x.GetSlots()),
 	}
+	p.Began = holdend.Date(x.GetBeganUnixMillis())
 	p.Named = namedSlotsOf(x.GetSlots())
 	p.Kept, p.Expired = x.GetKept(), x.GetExpired()
 	if !p.Kept {

@@ -18,6 +18,7 @@ type poolInfo struct {
 	Disabled  []disabledSlot `json:"disabled" doc:"Disabled slots, in ascending order. Within a lock, they have only their numbers."`
 
 	DisabledReasons []string `json:"disabled_reasons,omitempty" doc:"In a pool without names, up to 3 different reasons of the disabled slots below the size."`
+	MoreReasons     bool     `json:"more_reasons,omitempty" doc:"True if there are further reasons."`
 
 	MissingSlots uint64 `json:"missing_slots,omitempty" doc:"Number of slots that the next waiter needs beyond those in service for it."`
 	Blocked      bool   `json:"blocked,omitempty" doc:"True if the pool has shortages, or if slots are free, but none is granted because of missing_slots."`
@@ -40,6 +41,7 @@ type shortage struct {
 	Disabled      []uint64 `json:"disabled" doc:"The matching slots that are disabled, in ascending order."`
 	DisabledNames []string `json:"disabled_names" doc:"The names of the first 10 of those."`
 	Reasons       []string `json:"reasons,omitempty" doc:"Up to 3 different reasons for which they are disabled."`
+	MoreReasons   bool     `json:"more_reasons,omitempty" doc:"True if there are further reasons."`
 }
 
 // shortageOf returns nil if there is none.
@@ -50,6 +52,7 @@ func shortageOf(s *dlmv1.Shortage) *shortage {
 	return &shortage{
 		Selector: s.GetSelector(), SlotsBelow: s.GetSlotsBelow(), Needed: s.GetNeeded(), InService: s.GetInService(),
 		Waiters: s.GetWaiters(), Disabled: s.GetDisabled(), DisabledNames: s.GetDisabledNames(), Reasons: s.GetReasons(),
+		MoreReasons: s.GetMoreReasons(),
 	}
 }
 
@@ -63,7 +66,8 @@ func poolOf(p *dlmv1.PoolInfo) *poolInfo {
 		Draining: p.GetDraining(), Waiters: p.GetWaiters(), Exclusive: p.GetExclusive(),
 		Held: append([]uint64{}, dlmv1.SlotNumbers(p.GetHeld())...), Disabled: []disabledSlot{},
 		MissingSlots: p.GetMissingSlots(), Blocked: p.Blocked(),
-		UnlistedShortages: p.GetUnlistedShortages(), ShortWaiters: p.GetShortWaiters(), DisabledReasons: p.GetDisabledReasons(),
+		UnlistedShortages: p.GetUnlistedShortages(), ShortWaiters: p.GetShortWaiters(),
+		DisabledReasons: p.GetDisabledReasons(), MoreReasons: p.GetMoreReasons(),
 		Named: p.GetNamed(), Inventory: namedSlotsOf(p.GetInventory()), Vacant: dlmv1.SlotNumbers(p.GetVacant()),
 	}
 	for _, s := range p.GetShortages() {

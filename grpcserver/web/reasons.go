@@ -59,13 +59,13 @@ type slotIn struct {
 
 type disableSlotIn struct {
 	slotIn
-	Why string `json:"why" doc:"The reason to add, of up to 256 bytes. The empty text is a reason too. Without the feature slot_reasons, a text replaces the slot's one reason."`
+	Why string `json:"why" doc:"The reason to add, of up to 256 bytes. The empty text is a reason too, but is refused if it would merge with that of another change. Without the feature slot_reasons, a text replaces the slot's one reason."`
 }
 
 type enableSlotIn struct {
 	slotIn
 	WholePool bool    `json:"whole_pool" doc:"Instead of choosing slots: all of them. It needs the feature slot_reasons."`
-	Why       *string `json:"why" doc:"The one reason to remove, which may be empty. It needs the feature slot_reasons."`
+	Why       *string `json:"why" doc:"The one reason to remove, which may be empty. White space around it is ignored. It needs the feature slot_reasons."`
 	All       bool    `json:"all" doc:"Remove all reasons. That is the default for listed slots, but select and whole_pool need why or all."`
 }
 

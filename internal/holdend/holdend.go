@@ -46,10 +46,27 @@ type End struct {
 	GivenUp bool
 	// For a revocation: its explanation, and the label and principal of the revoking session.
 	Why, By, ByClient string
+	// Blocked is how long a revoked or kept hold blocked the lock after its end.
+	Blocked time.Duration
+}
+
+// Between returns the time from one date to a later one, or 0 if either is unknown.
+func Between(fromUnixMillis, toUnixMillis uint64) time.Duration {
+	if fromUnixMillis == 0 || toUnixMillis < fromUnixMillis {
+		return 0
+	}
+	return time.Duration(toUnixMillis-fromUnixMillis) * time.Millisecond
 }
 
 // String explains the end. The result contains users' text unescaped.
 func (e End) String() string {
+	if e.Blocked < time.Second { // as after a revocation that the holder acknowledges at once
+		return e.cause()
+	}
+	return fmt.Sprintf("%s; blocked the lock for another %v", e.cause(), e.Blocked.Round(time.Second))
+}
+
+func (e End) cause() string {
 	switch {
 	case e.GivenUp && e.Reason == "session_expired":
 		return "given up: the lease was not renewed in time"

@@ -3,6 +3,7 @@ package holdend
 import (
 	"strings"
 	"testing"
+	"time"
 
 	dlmv1 "dlm/api/dlm/v1"
 )
@@ -19,6 +20,7 @@ func TestEveryEndIsExplained(t *testing.T) {
 func TestString(t *testing.T) {
 	for end, want := range map[End]string{
 		{Reason: "released", Exited: true}:                               "released",
+		{Reason: "released", Blocked: 4200 * time.Millisecond}:           "released; blocked the lock for another 4s",
 		{Reason: "hold_limit"}:                                           "hold limit reached",
 		{Reason: "hold_limit", Exited: true}:                             "out of time",
 		{Reason: "session_expired", Exited: true}:                        "expired after the command ended",

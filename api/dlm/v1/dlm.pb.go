@@ -359,7 +359,7 @@ type ChangePool_Removes int32
 
 const (
 	ChangePool_REMOVES_ALL ChangePool_Removes = 0
-	// The reason `why`, from the slots that have it.
+	// The reason `why`, from the slots that have it. Since version 12, surrounding white space is ignored.
 	ChangePool_REMOVES_WHY ChangePool_Removes = 1
 	// Each slot's only reason. Fails with REASON_INVALID if a slot has several.
 	ChangePool_REMOVES_ONLY ChangePool_Removes = 2
@@ -2206,6 +2206,9 @@ type ChangePool struct {
 	// For KIND_DISABLE and KIND_ENABLE: 0 to 999.
 	Slot uint64 `protobuf:"varint,4,opt,name=slot,proto3" json:"slot,omitempty"`
 	// For KIND_DISABLE and REMOVES_WHY: a reason of up to 256 bytes. The empty text is a reason too.
+	// Since version 12, a change fails with REASON_INVALID if it would confuse the empty reasons of
+	// different changes: a KIND_DISABLE of slots of which some already have one, unless one change gave it
+	// to all of them, and a REMOVES_WHY by selector or for the whole pool.
 	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	// Instead of `slot`: up to 1000 slots, by number and by name, which all change at once. In a named pool
 	// each must exist, or the change fails with REASON_NOT_FOUND.
@@ -4652,9 +4655,12 @@ type EndedHold struct {
 	// The holder declared the loss, before the server would have found it.
 	GivenUp bool `protobuf:"varint,18,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
 	// Of a semaphore hold. Since Batch.version 5.
-	Slots         []*SlotRange `protobuf:"bytes,19,rep,name=slots,proto3" json:"slots,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Slots []*SlotRange `protobuf:"bytes,19,rep,name=slots,proto3" json:"slots,omitempty"`
+	// When a revoked or kept hold stopped blocking the lock, if that was after its end. Since
+	// Batch.version 12.
+	FreedUnixMillis uint64 `protobuf:"varint,20,opt,name=freed_unix_millis,json=freedUnixMillis,proto3" json:"freed_unix_millis,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *EndedHold) Reset() {
@@ -4818,6 +4824,13 @@ func (x *EndedHold) GetSlots() []*SlotRange {
 		return x.Slots
 	}
 	return nil
+}
+
+func (x *EndedHold) GetFreedUnixMillis() uint64 {
+	if x != nil {
+		return x.FreedUnixMillis
+	}
+	return 0
 }
 
 // Browse answers as if the cluster had only the locks and pools that the caller may read. Any
@@ -5349,8 +5362,10 @@ type PoolInfo struct {
 	ShortWaiters uint64 `protobuf:"varint,17,opt,name=short_waiters,json=shortWaiters,proto3" json:"short_waiters,omitempty"`
 	// In a pool without names: up to 3 different reasons of the disabled slots below the size.
 	DisabledReasons []string `protobuf:"bytes,18,rep,name=disabled_reasons,json=disabledReasons,proto3" json:"disabled_reasons,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Those slots have further reasons.
+	MoreReasons   bool `protobuf:"varint,19,opt,name=more_reasons,json=moreReasons,proto3" json:"more_reasons,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PoolInfo) Reset() {
@@ -5509,6 +5524,13 @@ func (x *PoolInfo) GetDisabledReasons() []string {
 	return nil
 }
 
+func (x *PoolInfo) GetMoreReasons() bool {
+	if x != nil {
+		return x.MoreReasons
+	}
+	return false
+}
+
 // Shortage describes the waiters of a named pool that ask for the same, and have too few matches in
 // service. No release helps them, but enabling slots does. They delay no other waiter.
 type Shortage struct {
@@ -5527,7 +5549,9 @@ type Shortage struct {
 	// As in Waiter.
 	SlotsBelow uint64 `protobuf:"varint,7,opt,name=slots_below,json=slotsBelow,proto3" json:"slots_below,omitempty"`
 	// Up to 3 different reasons of the disabled matches. The empty one is left out.
-	Reasons       []string `protobuf:"bytes,8,rep,name=reasons,proto3" json:"reasons,omitempty"`
+	Reasons []string `protobuf:"bytes,8,rep,name=reasons,proto3" json:"reasons,omitempty"`
+	// They have further reasons.
+	MoreReasons   bool `protobuf:"varint,9,opt,name=more_reasons,json=moreReasons,proto3" json:"more_reasons,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5616,6 +5640,13 @@ func (x *Shortage) GetReasons() []string {
 		return x.Reasons
 	}
 	return nil
+}
+
+func (x *Shortage) GetMoreReasons() bool {
+	if x != nil {
+		return x.MoreReasons
+	}
+	return false
 }
 
 type DisabledSlot struct {
@@ -5922,7 +5953,9 @@ type ReadAnswer struct {
 	// For ListPools.
 	Pools []*PoolInfo `protobuf:"bytes,26,rep,name=pools,proto3" json:"pools,omitempty"`
 	// For Browse.
-	Browse        *BrowseAnswer `protobuf:"bytes,27,opt,name=browse,proto3" json:"browse,omitempty"`
+	Browse *BrowseAnswer `protobuf:"bytes,27,opt,name=browse,proto3" json:"browse,omitempty"`
+	// With `lock` or `locks`: the leader's wall clock at `stamp`, in milliseconds since 1970. 0 = unknown.
+	UnixMillis    uint64 `protobuf:"varint,28,opt,name=unix_millis,json=unixMillis,proto3" json:"unix_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6146,6 +6179,13 @@ func (x *ReadAnswer) GetBrowse() *BrowseAnswer {
 	return nil
 }
 
+func (x *ReadAnswer) GetUnixMillis() uint64 {
+	if x != nil {
+		return x.UnixMillis
+	}
+	return 0
+}
+
 type LockInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
@@ -6311,9 +6351,11 @@ type Holder struct {
 	// if that is at least a second old and has no hold_deadline. While that hold lasts, the try also
 	// counts for the older ones, unless they have only draining slots. Set only with `explain`, and in
 	// BrowseAnswer.stuck.
-	FailedTry     uint64 `protobuf:"varint,16,opt,name=failed_try,json=failedTry,proto3" json:"failed_try,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FailedTry uint64 `protobuf:"varint,16,opt,name=failed_try,json=failedTry,proto3" json:"failed_try,omitempty"`
+	// As in EndedHold. It does not follow from `granted`, because cluster time pauses without a leader.
+	BeganUnixMillis uint64 `protobuf:"varint,17,opt,name=began_unix_millis,json=beganUnixMillis,proto3" json:"began_unix_millis,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Holder) Reset() {
@@ -6454,6 +6496,13 @@ func (x *Holder) GetExitStatus() uint32 {
 func (x *Holder) GetFailedTry() uint64 {
 	if x != nil {
 		return x.FailedTry
+	}
+	return 0
+}
+
+func (x *Holder) GetBeganUnixMillis() uint64 {
+	if x != nil {
+		return x.BeganUnixMillis
 	}
 	return 0
 }
@@ -6711,8 +6760,9 @@ type Obstacle struct {
 	OnlyBehind bool `protobuf:"varint,8,opt,name=only_behind,json=onlyBehind,proto3" json:"only_behind,omitempty"`
 	// In a named pool, if missing_slots is not 0: the shortage to which this waiter belongs.
 	Shortage *Shortage `protobuf:"bytes,9,opt,name=shortage,proto3" json:"shortage,omitempty"`
-	// In a pool without names, if missing_slots is not 0: as in Shortage.reasons.
+	// In a pool without names, if missing_slots is not 0: as in Shortage.
 	DisabledReasons []string `protobuf:"bytes,10,rep,name=disabled_reasons,json=disabledReasons,proto3" json:"disabled_reasons,omitempty"`
+	MoreReasons     bool     `protobuf:"varint,11,opt,name=more_reasons,json=moreReasons,proto3" json:"more_reasons,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -6815,6 +6865,13 @@ func (x *Obstacle) GetDisabledReasons() []string {
 		return x.DisabledReasons
 	}
 	return nil
+}
+
+func (x *Obstacle) GetMoreReasons() bool {
+	if x != nil {
+		return x.MoreReasons
+	}
+	return false
 }
 
 type SessionInfo struct {
@@ -8722,7 +8779,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x05limit\x18\x04 \x01(\x04R\x05limit\x12\x16\n" +
 	"\x06losses\x18\x05 \x01(\bR\x06losses\x12\x12\n" +
 	"\x04find\x18\x06 \x01(\tR\x04find\x12\x18\n" +
-	"\asession\x18\a \x01(\x04R\asession\"\xa2\x06\n" +
+	"\asession\x18\a \x01(\x04R\asession\"\xce\x06\n" +
 	"\tEndedHold\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12 \n" +
@@ -8745,7 +8802,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"exitStatus\x88\x01\x01\x12\x14\n" +
 	"\x05ended\x18\x11 \x01(\x04R\x05ended\x12\x19\n" +
 	"\bgiven_up\x18\x12 \x01(\bR\agivenUp\x12'\n" +
-	"\x05slots\x18\x13 \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\"\xd7\x01\n" +
+	"\x05slots\x18\x13 \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\x12*\n" +
+	"\x11freed_unix_millis\x18\x14 \x01(\x04R\x0ffreedUnixMillis\"\xd7\x01\n" +
 	"\x03End\x12\x13\n" +
 	"\x0fEND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fEND_RELEASED\x10\x01\x12\x13\n" +
@@ -8804,7 +8862,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x04R\x05limit\x12\x12\n" +
-	"\x04pool\x18\x04 \x01(\tR\x04pool\"\xff\x04\n" +
+	"\x04pool\x18\x04 \x01(\tR\x04pool\"\xa2\x05\n" +
 	"\bPoolInfo\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x1d\n" +
@@ -8825,7 +8883,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tshortages\x18\x0f \x03(\v2\x10.dlm.v1.ShortageR\tshortages\x12-\n" +
 	"\x12unlisted_shortages\x18\x10 \x01(\x04R\x11unlistedShortages\x12#\n" +
 	"\rshort_waiters\x18\x11 \x01(\x04R\fshortWaiters\x12)\n" +
-	"\x10disabled_reasons\x18\x12 \x03(\tR\x0fdisabledReasons\"\xf5\x01\n" +
+	"\x10disabled_reasons\x18\x12 \x03(\tR\x0fdisabledReasons\x12!\n" +
+	"\fmore_reasons\x18\x13 \x01(\bR\vmoreReasons\"\x98\x02\n" +
 	"\bShortage\x12\x1a\n" +
 	"\bselector\x18\x01 \x01(\tR\bselector\x12\x16\n" +
 	"\x06needed\x18\x02 \x01(\x04R\x06needed\x12\x1d\n" +
@@ -8836,7 +8895,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x0edisabled_names\x18\x06 \x03(\tR\rdisabledNames\x12\x1f\n" +
 	"\vslots_below\x18\a \x01(\x04R\n" +
 	"slotsBelow\x12\x18\n" +
-	"\areasons\x18\b \x03(\tR\areasons\"\xb5\x01\n" +
+	"\areasons\x18\b \x03(\tR\areasons\x12!\n" +
+	"\fmore_reasons\x18\t \x01(\bR\vmoreReasons\"\xb5\x01\n" +
 	"\fDisabledSlot\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\x04R\x04slot\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x12\x19\n" +
@@ -8856,7 +8916,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tGetRights\x12\x10\n" +
 	"\x03who\x18\x01 \x01(\tR\x03who\x12\x12\n" +
 	"\x04verb\x18\x02 \x01(\tR\x04verb\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xd4\x06\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xf5\x06\n" +
 	"\n" +
 	"ReadAnswer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -8886,7 +8946,9 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06losses\x18\x18 \x03(\v2\f.dlm.v1.LossR\x06losses\x12+\n" +
 	"\ahistory\x18\x19 \x03(\v2\x11.dlm.v1.EndedHoldR\ahistory\x12&\n" +
 	"\x05pools\x18\x1a \x03(\v2\x10.dlm.v1.PoolInfoR\x05pools\x12,\n" +
-	"\x06browse\x18\x1b \x01(\v2\x14.dlm.v1.BrowseAnswerR\x06browse\"\x94\x03\n" +
+	"\x06browse\x18\x1b \x01(\v2\x14.dlm.v1.BrowseAnswerR\x06browse\x12\x1f\n" +
+	"\vunix_millis\x18\x1c \x01(\x04R\n" +
+	"unixMillis\"\x94\x03\n" +
 	"\bLockInfo\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12(\n" +
 	"\aholders\x18\x02 \x03(\v2\x0e.dlm.v1.HolderR\aholders\x12(\n" +
@@ -8899,7 +8961,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x10unlisted_holders\x18\t \x01(\x04R\x0funlistedHolders\x12)\n" +
 	"\x10unlisted_waiters\x18\n" +
 	" \x01(\x04R\x0funlistedWaiters\x12;\n" +
-	"\fexplanations\x18\x0f \x03(\v2\x17.dlm.v1.WaitExplanationR\fexplanations\"\xe0\x03\n" +
+	"\fexplanations\x18\x0f \x03(\v2\x17.dlm.v1.WaitExplanationR\fexplanations\"\x8c\x04\n" +
 	"\x06Holder\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12 \n" +
@@ -8919,7 +8981,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vexit_status\x18\x0f \x01(\rH\x00R\n" +
 	"exitStatus\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"failed_try\x18\x10 \x01(\x04R\tfailedTryB\x0e\n" +
+	"failed_try\x18\x10 \x01(\x04R\tfailedTry\x12*\n" +
+	"\x11began_unix_millis\x18\x11 \x01(\x04R\x0fbeganUnixMillisB\x0e\n" +
 	"\f_exit_status\"\x80\x03\n" +
 	"\x06Waiter\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
@@ -8942,7 +9005,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\tobstacles\x18\x01 \x03(\v2\x10.dlm.v1.ObstacleR\tobstacles\x12\x16\n" +
 	"\x06hidden\x18\x02 \x01(\bR\x06hidden\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x14\n" +
-	"\x05place\x18\x04 \x01(\x04R\x05place\"\x8f\x03\n" +
+	"\x05place\x18\x04 \x01(\x04R\x05place\"\xb2\x03\n" +
 	"\bObstacle\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12&\n" +
 	"\x06behind\x18\x02 \x01(\v2\x0e.dlm.v1.WaiterR\x06behind\x12(\n" +
@@ -8955,7 +9018,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"onlyBehind\x12,\n" +
 	"\bshortage\x18\t \x01(\v2\x10.dlm.v1.ShortageR\bshortage\x12)\n" +
 	"\x10disabled_reasons\x18\n" +
-	" \x03(\tR\x0fdisabledReasons\"\x91\x02\n" +
+	" \x03(\tR\x0fdisabledReasons\x12!\n" +
+	"\fmore_reasons\x18\v \x01(\bR\vmoreReasons\"\x91\x02\n" +
 	"\vSessionInfo\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x1a\n" +

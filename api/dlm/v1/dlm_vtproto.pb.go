@@ -3857,6 +3857,13 @@ func (m *EndedHold) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FreedUnixMillis != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FreedUnixMillis))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xa0
+	}
 	if len(m.Slots) > 0 {
 		for iNdEx := len(m.Slots) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Slots[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -4539,6 +4546,18 @@ func (m *PoolInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MoreReasons {
+		i--
+		if m.MoreReasons {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x98
+	}
 	if len(m.DisabledReasons) > 0 {
 		for iNdEx := len(m.DisabledReasons) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.DisabledReasons[iNdEx])
@@ -4718,6 +4737,16 @@ func (m *Shortage) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.MoreReasons {
+		i--
+		if m.MoreReasons {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
 	}
 	if len(m.Reasons) > 0 {
 		for iNdEx := len(m.Reasons) - 1; iNdEx >= 0; iNdEx-- {
@@ -5038,6 +5067,13 @@ func (m *ReadAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.UnixMillis != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.UnixMillis))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xe0
 	}
 	if m.Browse != nil {
 		size, err := m.Browse.MarshalToSizedBufferVT(dAtA[:i])
@@ -5459,6 +5495,13 @@ func (m *Holder) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BeganUnixMillis != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BeganUnixMillis))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x88
+	}
 	if m.FailedTry != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FailedTry))
 		i--
@@ -5782,6 +5825,16 @@ func (m *Obstacle) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.MoreReasons {
+		i--
+		if m.MoreReasons {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x58
 	}
 	if len(m.DisabledReasons) > 0 {
 		for iNdEx := len(m.DisabledReasons) - 1; iNdEx >= 0; iNdEx-- {
@@ -8771,6 +8824,9 @@ func (m *EndedHold) SizeVT() (n int) {
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.FreedUnixMillis != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.FreedUnixMillis))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -9097,6 +9153,9 @@ func (m *PoolInfo) SizeVT() (n int) {
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.MoreReasons {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -9141,6 +9200,9 @@ func (m *Shortage) SizeVT() (n int) {
 			l = len(s)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.MoreReasons {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9355,6 +9417,9 @@ func (m *ReadAnswer) SizeVT() (n int) {
 		l = m.Browse.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.UnixMillis != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.UnixMillis))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -9472,6 +9537,9 @@ func (m *Holder) SizeVT() (n int) {
 	}
 	if m.FailedTry != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.FailedTry))
+	}
+	if m.BeganUnixMillis != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BeganUnixMillis))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9602,6 +9670,9 @@ func (m *Obstacle) SizeVT() (n int) {
 			l = len(s)
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.MoreReasons {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -19706,6 +19777,25 @@ func (m *EndedHold) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 20:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FreedUnixMillis", wireType)
+			}
+			m.FreedUnixMillis = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FreedUnixMillis |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -21514,6 +21604,26 @@ func (m *PoolInfo) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 			}
 			m.DisabledReasons = append(m.DisabledReasons, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
+		case 19:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MoreReasons", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MoreReasons = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -21821,6 +21931,26 @@ func (m *Shortage) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 			}
 			m.Reasons = append(m.Reasons, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MoreReasons", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MoreReasons = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -23242,6 +23372,25 @@ func (m *ReadAnswer) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 28:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UnixMillis", wireType)
+			}
+			m.UnixMillis = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.UnixMillis |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -24005,6 +24154,25 @@ func (m *Holder) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.FailedTry |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 17:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BeganUnixMillis", wireType)
+			}
+			m.BeganUnixMillis = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BeganUnixMillis |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -24865,6 +25033,26 @@ func (m *Obstacle) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 			}
 			m.DisabledReasons = append(m.DisabledReasons, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MoreReasons", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.MoreReasons = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -64,6 +64,16 @@ func TestOperatorsSelect(t *testing.T) {
 			"enabled slots iphone,ipad (3 in service", "skipped slot moto, still disabled: swollen battery\n",
 			"enabled no slots (3 in service", "enabled slot moto",
 		}},
+		"a drain without a reason returns no broken phone": {`
+			dlm pools disable phones moto
+			exits 2 dlm pools disable phones --select host=rack3; disabled moto
+			dlm pools disable phones iphone ipad
+			exits 2 dlm pools enable phones --why=; disabled moto iphone ipad
+			dlm pools enable phones iphone ipad; disabled moto
+			dlm pools disable phones --select host=rack3 --why 'new hub '
+			dlm pools enable phones --why 'new hub'; disabled moto`, []string{
+			"give this drain a reason, or its end would also return slot moto", "first slot moto, and then slots iphone, ipad",
+		}},
 		"drains overlap, and a phone breaks in them": {`
 			hold a --select name=moto
 			dlm pools disable phones --select host=rack3 --why hub; dlm pools disable phones --select 'version>=14' --why update
@@ -79,10 +89,12 @@ func TestOperatorsSelect(t *testing.T) {
 			dlm pools set gpus --size 2
 			for why in fan freeze 3 4; do dlm pools disable gpus 0 1 --why $why; done
 			if dlm pools disable gpus 1 --why 5; then false; fi
+			exits 71 dlm lock gpus --pool --try -- true
 			for why in 3 4; do dlm pools enable gpus --why $why; done
 			exits 71 dlm lock gpus --pool --try -- true
 			dlm lock gpus --pool -- true 2>log & until test -s log; do sleep 0.1; done; cat log; dlm locks gpus
 			dlm pools enable gpus 1 --why fan; dlm pools enable gpus --why freeze; wait $!`, []string{
+			`"fan", "freeze", "3" and other reasons`,
 			"too many reasons for slot 1", `can use are in service; disabled for "fan", "freeze"`, `disabled for "fan", "freeze")`,
 			`more slot in service; disabled for "fan", "freeze"`, "enabled slot 1 (", "skipped slot 0, still disabled: fan",
 		}},
@@ -94,9 +106,9 @@ func TestOperatorsSelect(t *testing.T) {
 		},
 		"the wait covers skipped slots": {
 			`
-			hold a --select name=moto; dlm pools disable phones moto
-			exits 71 answered dlm pools disable phones --wait 0 --select host=rack3
-			dlm pools disable --wait 5m phones --select host=rack3 & free a; wait $!`,
+			hold a --select name=moto; dlm pools disable phones moto --why hub
+			exits 71 answered dlm pools disable phones --wait 0 --select host=rack3 --why hub
+			dlm pools disable --wait 5m phones --select host=rack3 --why hub & free a; wait $!`,
 			[]string{"holds slot moto", "drained slots moto,iphone,ipad"},
 		},
 		"all names are printed": {`

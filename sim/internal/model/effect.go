@@ -95,7 +95,7 @@ func (l *Log) applyEffect(s *Session, r *dlmv1.Request, a *dlmv1.Answer) {
 	case *dlmv1.Request_Delete:
 		l.delete(s, op.Delete)
 	case *dlmv1.Request_ChangePool:
-		l.changePool(op.ChangePool, a)
+		l.changePool(s, op.ChangePool, a)
 	case *dlmv1.Request_SetRights:
 		l.Rights.change(l.Index, op.SetRights.GetRights().GetText())
 	case *dlmv1.Request_SetLimits:

@@ -96,8 +96,8 @@ func (v *lockVersion) Describe() string {
 			fmt.Fprintf(&b, "it is kept until %d for session %d (expired %v), and ", h.deadline, h.keptFor, h.expired)
 		}
 		fmt.Fprintf(&b,
-			"session %d holds it under token %d (shared %v, %d of %d permits, slots %v, revoked %v, value %q), ",
-			h.Session, h.Token, h.shared, h.Weight, v.shownPermits(h.holdMode), h.slots, h.Revoked, h.value)
+			"session %d holds it under token %d (shared %v, %d of %d permits, slots %v, revoked %v, value %q, date %d), ",
+			h.Session, h.Token, h.shared, h.Weight, v.shownPermits(h.holdMode), h.slots, h.Revoked, h.value, h.date)
 		b.WriteString(describeSlots(h.described))
 	}
 	for _, w := range v.waits {
@@ -128,7 +128,7 @@ func describeLock(i *dlmv1.LockInfo) string {
 	for _, h := range i.GetHolders() {
 		v.holds = append(v.holds, holdState{
 			Session: h.GetSession(), Token: h.GetToken(), holdMode: holdModeOf(h.GetMode(), h.GetWeight()),
-			Revoked: h.GetRevoked(), value: string(h.GetValue()),
+			Revoked: h.GetRevoked(), value: string(h.GetValue()), date: h.GetBeganUnixMillis(),
 			slots: slotNumbers(h.GetSlots()), described: h.GetSlots(),
 		})
 		if kept := &v.holds[len(v.holds)-1]; h.GetKept() {

@@ -16,7 +16,16 @@ const maxReasons = 4
 type reason struct {
 	slot uint64
 	why  string
+	by   change
 }
+
+// change identifies the request that has added a reason.
+type change struct {
+	date       uint64
+	label, who string
+}
+
+func (l *Log) changeBy(s *Session) change { return change{l.date, s.label, clientName(s.who)} }
 
 // reasonsOf accepts nil.
 func (p *poolState) reasonsOf(slot uint64) (texts []string) {
@@ -41,14 +50,14 @@ func (p *poolState) setReasons(reasons []reason) {
 	p.disabled = slices.Compact(p.disabled)
 }
 
-func (p *poolState) addReason(slots []uint64, why string, version uint64) {
+func (p *poolState) addReason(slots []uint64, why string, by change, version uint64) {
 	for _, n := range slots {
 		had := p.reasonsOf(n)
 		if slices.Contains(had, why) || version < core.Version11 && why == "" && len(had) > 0 {
 			continue
 		}
 		isReplaced := func(r reason) bool { return r.slot == n && version < core.Version11 }
-		p.setReasons(append(slices.DeleteFunc(p.reasons, isReplaced), reason{n, why}))
+		p.setReasons(append(slices.DeleteFunc(p.reasons, isReplaced), reason{n, why, by}))
 	}
 }
 
@@ -67,6 +76,9 @@ func (l *Log) expectReasonChange(p *poolState, op *dlmv1.ChangePool) dlmv1.Reaso
 	if p == nil || !exist {
 		return dlmv1.Reason_REASON_NOT_FOUND
 	}
+	if l.version >= core.Version12 && p.confusesDrains(slots, op) {
+		return dlmv1.Reason_REASON_INVALID
+	}
 	for _, n := range slots {
 		had := p.reasonsOf(n)
 		adds := op.GetKind() == dlmv1.ChangePool_KIND_DISABLE && !slices.Contains(had, op.GetWhy())
@@ -79,6 +91,25 @@ func (l *Log) expectReasonChange(p *poolState, op *dlmv1.ChangePool) dlmv1.Reaso
 		}
 	}
 	return dlmv1.Reason_REASON_OK
+}
+
+// confusesDrains reports whether a change without a text would treat slots as one drain that are not.
+func (p *poolState) confusesDrains(slots []uint64, op *dlmv1.ChangePool) bool {
+	drains, unexplained := map[change]bool{}, 0
+	for _, r := range p.reasons {
+		if r.why == "" && slices.Contains(slots, r.slot) {
+			drains[r.by] = true
+			unexplained++
+		}
+	}
+	switch {
+	case op.GetWhy() != "" || unexplained == 0:
+		return false
+	case op.GetKind() == dlmv1.ChangePool_KIND_DISABLE:
+		return len(drains) > 1 || unexplained < len(slices.Compact(slices.Sorted(slices.Values(slots))))
+	}
+	unlisted := op.GetWholePool() || op.GetSelector() != ""
+	return op.GetRemoves() == dlmv1.ChangePool_REMOVES_WHY && unlisted && len(drains) > 1
 }
 
 // checkChangedSlots checks the slots that the answer to a change lists. Both definitions may be nil.
@@ -113,7 +144,7 @@ func (l *Log) disableOnRelease(k *lockState, h *holdState, why string) {
 		why = "the job disabled it"
 	}
 	k.pool = k.pool.clone()
-	k.pool.addReason(slots, why, l.version)
+	k.pool.addReason(slots, why, l.changeBy(l.Session(h.Session)), l.version)
 }
 
 // listedReasons returns what a waiter is told about some disabled slots.

@@ -23,8 +23,8 @@ func newDisable(g *cli.Globals) *cobra.Command {
 
 A slot is not granted while it has a reason, whatever the size becomes. Its holder keeps it until the
 release. Give each drain a --why of its own, so that 'dlm pools enable' can end just that one. A slot
-takes up to 4 reasons, and a missing --why is one too. Only a pool without names may reject waiters.
-With several slots, put --wait after them.
+takes up to 4 reasons, and a missing --why is one too. Slots that were disabled without one need a --why
+to join another drain. Only a pool without names may reject waiters. With several slots, put --wait after them.
 
 ` + waitHelp,
 		Example:           `  dlm pools disable gpus 3 --why "the fan is broken" --wait`,

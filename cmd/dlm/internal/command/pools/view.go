@@ -123,9 +123,8 @@ func viewReason(r *dlmv1.SlotReason) reasonView {
 func slotsOf(l client.LockInfo) (slots []slotView) {
 	pool, holders := lockview.PoolOf(l), map[uint64]*lockview.Party{}
 	var exclusive *lockview.Party
-	for _, h := range l.GetHolders() {
-		party := lockview.OfHolder(h, l.Stamp)
-		if h.GetMode() == dlmv1.Mode_MODE_EXCLUSIVE {
+	for i, party := range lockview.Holders(l) {
+		if l.GetHolders()[i].GetMode() == dlmv1.Mode_MODE_EXCLUSIVE {
 			exclusive = &party
 		}
 		for _, slot := range party.Slots {
@@ -213,5 +212,5 @@ func (s slotView) useCells() []any {
 	if h.Revoked || h.Kept {
 		state += " (" + h.State() + ")"
 	}
-	return []any{state, h.Token, human.Span(h.Age) + " ago", h.Who()}
+	return []any{state, h.Token, h.Ago(), h.Who()}
 }

@@ -38,6 +38,7 @@ type EndedView struct {
 	Client      string   `json:"client,omitempty" doc:"authenticated client name"`
 	Began       string   `json:"began,omitempty" doc:"time of the grant by the leader's clock, in RFC 3339; absent if unknown"`
 	Ended       string   `json:"ended,omitempty" doc:"time of the end, likewise"`
+	Freed       string   `json:"freed,omitempty" doc:"revoked and kept holds only: when it stopped blocking the lock"`
 	HeldSecs    float64  `json:"held_seconds" doc:"duration of the hold, in cluster time"`
 	WaitedSecs  float64  `json:"waited_seconds" doc:"time in the queue before the grant"`
 	Reason      string   `json:"reason" doc:"released, handed_over, mode_changed, session_closed, session_expired, hold_limit, lock_revoked, session_revoked or aborted"`
@@ -55,11 +56,13 @@ func viewEnded(h *dlmv1.EndedHold) EndedView {
 	end := holdend.End{
 		Reason: holdend.Reason(h.GetEnd()), Exited: h.ExitStatus != nil, GivenUp: h.GetGivenUp(),
 		Why: h.GetWhy(), By: h.GetByLabel(), ByClient: h.GetByWho(),
+		Blocked: holdend.Between(h.GetEndedUnixMillis(), h.GetFreedUnixMillis()),
 	}
 	v := EndedView{
 		Lock: h.GetLock(), Mode: output.ModeName(h.GetMode()), Token: h.GetToken(),
 		Session: h.GetSession(), Label: h.GetLabel(), Client: h.GetWho(),
 		Began: holdend.Date(h.GetBeganUnixMillis()), Ended: holdend.Date(h.GetEndedUnixMillis()),
+		Freed:      holdend.Date(h.GetFreedUnixMillis()),
 		HeldSecs:   output.Secs(time.Duration(h.GetHeldNanos())),
 		WaitedSecs: output.Secs(time.Duration(h.GetWaitedNanos())),
 		Reason:     end.Reason, Explanation: end.String(), Why: end.Why, By: end.By, ByClient: end.ByClient,

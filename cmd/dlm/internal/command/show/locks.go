@@ -41,7 +41,7 @@ that you may read instead, so you need not know your prefixes.
 SINCE is the time since the grant or the start of the wait. UNTIL is the time until the lease expires
 unless renewed, the hold limit expires ("limit"), a revocation completes ("at most") or the wait times
 out ("timeout"). A hold that is "finished" or "expired" only waits for the end of its minimum hold time
-("minimum"). Times are in cluster time, which pauses while there is no leader.
+("minimum"). Times pause while there is no leader, except for a holder's SINCE.
 
 If PREFIX is the whole name of a lock with waiters, a second table says what blocks them.
 

@@ -99,7 +99,7 @@ func (o obstacle) notes(span spanFormat) (notes []string) {
 		notes = append(notes, "disabled: "+shortage.DisabledFor())
 	}
 	if reasons := o.GetDisabledReasons(); len(reasons) > 0 {
-		notes = append(notes, "disabled "+lockview.ForReasons(reasons))
+		notes = append(notes, "disabled "+lockview.ForReasons(reasons, o.GetMoreReasons()))
 	}
 	if delay := output.Between(o.listing.Stamp, o.GetDelayedUntil()); delay > 0 {
 		notes = append(notes, "a lock-delay ends in "+span(delay))

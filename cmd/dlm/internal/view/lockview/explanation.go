@@ -35,6 +35,7 @@ type obstacle struct {
 	Shortage *Shortage `json:"shortage,omitempty" doc:"in a named pool, with missing_slots: the slots that the waiter lacks"`
 
 	DisabledReasons []string `json:"disabled_reasons,omitempty" doc:"in a pool without names, with missing_slots: up to 3 different reasons of the disabled slots"`
+	MoreReasons     bool     `json:"more_reasons,omitempty" doc:"true if there are further reasons"`
 
 	behind  *Party
 	holders []Party
@@ -62,7 +63,7 @@ func viewObstacle(o *dlmv1.Obstacle, stamp uint64) obstacle {
 		BehindSession: o.GetBehind().GetSession(), OnlyBehind: o.GetOnlyBehind(),
 		MissingSlots: o.GetMissingSlots(), MissingSlotsAhead: o.GetMissingSlotsAhead(),
 		delay: output.Between(stamp, o.GetDelayedUntil()), Shortage: OfShortage(o.GetShortage()),
-		DisabledReasons: o.GetDisabledReasons(),
+		DisabledReasons: o.GetDisabledReasons(), MoreReasons: o.GetMoreReasons(),
 	}
 	v.DelaySecs = output.Secs(v.delay)
 	if o.GetBehind() != nil {
@@ -103,7 +104,8 @@ func (o obstacle) causes() (causes []string) {
 	case o.Shortage != nil:
 		causes = append(causes, "slots out of service: it needs "+o.Shortage.Cause())
 	case len(o.DisabledReasons) > 0:
-		causes = append(causes, "slots out of service: it "+NeedsSlots(o.MissingSlots)+"; disabled "+ForReasons(o.DisabledReasons))
+		reasons := ForReasons(o.DisabledReasons, o.MoreReasons)
+		causes = append(causes, "slots out of service: it "+NeedsSlots(o.MissingSlots)+"; disabled "+reasons)
 	case o.MissingSlots > 0:
 		causes = append(causes, "slots out of service: it "+NeedsSlots(o.MissingSlots))
 	}

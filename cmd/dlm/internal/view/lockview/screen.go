@@ -132,7 +132,7 @@ func (b block) causes(causes, ahead []string) {
 
 // facts returns the columns MODE, SINCE and UNTIL in words.
 func (p Party) facts(l Lock, limit string) []string {
-	facts := []string{p.mode(l), "since " + human.Span(p.Age) + " ago"}
+	facts := []string{p.mode(l), "since " + p.Ago()}
 	if until := p.until(limit); until != "-" {
 		facts = append(facts, "expires "+until)
 	}

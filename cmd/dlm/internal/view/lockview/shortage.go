@@ -23,6 +23,7 @@ type Shortage struct {
 	Disabled      []uint64 `json:"disabled" doc:"numbers of the matching slots that are disabled"`
 	DisabledNames []string `json:"disabled_names" doc:"names of the first 10 of those"`
 	Reasons       []string `json:"reasons,omitempty" doc:"up to 3 different reasons for which they are disabled"`
+	MoreReasons   bool     `json:"more_reasons,omitempty" doc:"true if there are further reasons"`
 }
 
 // OfShortage converts a shortage for printing. It returns nil if s is nil.
@@ -33,7 +34,7 @@ func OfShortage(s *dlmv1.Shortage) *Shortage {
 	return &Shortage{
 		Selector: s.GetSelector(), SlotsBelow: s.GetSlotsBelow(), Waiters: s.GetWaiters(), Needed: s.GetNeeded(),
 		InService: s.GetInService(), Disabled: s.GetDisabled(), DisabledNames: s.GetDisabledNames(),
-		Reasons: s.GetReasons(),
+		Reasons: s.GetReasons(), MoreReasons: s.GetMoreReasons(),
 	}
 }
 
@@ -75,17 +76,21 @@ func (s *Shortage) DisabledFor() string {
 	if len(s.Reasons) == 0 {
 		return s.DisabledSlots()
 	}
-	return s.DisabledSlots() + " " + ForReasons(s.Reasons)
+	return s.DisabledSlots() + " " + ForReasons(s.Reasons, s.MoreReasons)
 }
 
 // ForReasons lists the reasons why slots are disabled, as in: for "new hub", "fan". reasons must not be
-// empty.
-func ForReasons(reasons []string) string {
+// empty. more says that the server has left some out.
+func ForReasons(reasons []string, more bool) string {
 	quoted := make([]string, len(reasons))
 	for i, why := range reasons {
 		quoted[i] = strconv.Quote(why)
 	}
-	return "for " + strings.Join(quoted, ", ")
+	text := "for " + strings.Join(quoted, ", ")
+	if more {
+		text += " and other reasons"
+	}
+	return text
 }
 
 // Cause says why the waiters wait, to follow "needs" or "need".

@@ -10,6 +10,7 @@ import (
 	"dlm/client"
 	"dlm/cmd/dlm/internal/view/output"
 	"dlm/cmd/internal/human"
+	"dlm/internal/holdend"
 )
 
 // Lock is one lock as printed. Durations are in seconds of cluster time.
@@ -42,7 +43,8 @@ type Party struct {
 	Token       uint64   `json:"token,omitempty" doc:"holders only: fencing token"`
 	Value       string   `json:"value,omitempty" doc:"holders only: the value, if it is UTF-8"`
 	ValueBase64 string   `json:"value_base64,omitempty" doc:"holders only: the value, if it is not UTF-8"`
-	AgeSecs     float64  `json:"age_seconds" doc:"time since the grant or the start of the wait"`
+	Began       string   `json:"began,omitempty" doc:"holders only: time of the grant by the leader's clock, in RFC 3339"`
+	AgeSecs     float64  `json:"age_seconds" doc:"time since the grant or the start of the wait, in cluster time"`
 	LeftSecs    float64  `json:"lease_seconds,omitempty" doc:"holders only: time until the hold expires unless renewed"`
 	TimeoutSecs float64  `json:"timeout_seconds,omitempty" doc:"waiters only: time until the wait times out"`
 	Revoked     bool     `json:"revoked,omitempty" doc:"true if the token is invalid but the lock stays blocked until the holder acknowledges or its lease expires"`
@@ -53,6 +55,7 @@ type Party struct {
 	BlockedBy *Explanation `json:"blocked_by,omitempty" doc:"waiters only, in 'dlm locks NAME' and 'dlm pools': why it waits"`
 
 	value     []byte
+	elapsed   time.Duration // since the grant, by the leader's clock; 0 if unknown
 	Age, Left time.Duration `json:"-"` // since the grant or the start of the wait; until it expires
 	Limited   bool          `json:"-"` // Left ends with a hold limit or a wait timeout
 }
@@ -83,12 +86,28 @@ func OfHolder(h *dlmv1.Holder, stamp uint64) Party {
 		p.Left, p.Limited = output.Between(stamp, hd), !p.Revoked
 	}
 	p.Kept, p.Expired, p.ExitStatus = h.GetKept(), h.GetExpired(), h.ExitStatus
+	p.Began = holdend.Date(h.GetBeganUnixMillis())
 	p.Slots = client.SlotNumbers(h.GetSlots())
 	p.SlotNames = SlotNames(client.NamedSlots(h.GetSlots()))
 	p.Value, p.ValueBase64 = output.BytesView(h.GetValue())
 	p.AgeSecs, p.LeftSecs = output.Secs(p.Age), output.Secs(p.Left)
 	return p
 }
+
+// Holders describes the holders of a lock.
+func Holders(l client.LockInfo) []Party {
+	holders := []Party{}
+	for _, h := range l.GetHolders() {
+		p := OfHolder(h, l.Stamp)
+		p.elapsed = holdend.Between(h.GetBeganUnixMillis(), l.UnixMillis)
+		holders = append(holders, p)
+	}
+	return holders
+}
+
+// Ago says when the hold or the wait began, as in "5m ago". For a party from Holders, that includes the
+// time in which the cluster had no leader.
+func (p Party) Ago() string { return human.Span(max(p.Age, p.elapsed)) + " ago" }
 
 func OfWaiter(w *dlmv1.Waiter, stamp uint64) Party {
 	p := Party{
@@ -106,14 +125,11 @@ func OfWaiter(w *dlmv1.Waiter, stamp uint64) Party {
 
 func Of(l client.LockInfo) Lock {
 	v := Lock{
-		Lock: l.GetLock(), Permits: l.GetPermits(), Taken: l.GetTaken(), Holders: []Party{},
+		Lock: l.GetLock(), Permits: l.GetPermits(), Taken: l.GetTaken(), Holders: Holders(l),
 		Waiters: []Party{}, delay: output.Between(l.Stamp, l.GetDelayedUntil()), pool: PoolOf(l),
 	}
 	v.PoolState = PoolState(v.pool)
 	v.DelaySecs = output.Secs(v.delay)
-	for _, h := range l.GetHolders() {
-		v.Holders = append(v.Holders, OfHolder(h, l.Stamp))
-	}
 	for _, w := range l.GetWaiters() {
 		p := OfWaiter(w, l.Stamp)
 		p.BlockedBy = viewExplanation(l.ExplanationOf(w), l)
@@ -139,15 +155,13 @@ func Table(locks []Lock) func(w io.Writer) {
 func Lines(w io.Writer, l Lock) {
 	name := human.Printable(l.Lock)
 	for _, p := range l.Holders {
-		output.Line(w, name, p.State(), p.mode(l), p.Token, p.Session, human.Span(p.Age)+" ago",
-			p.until("limit"), p.Who())
+		output.Line(w, name, p.State(), p.mode(l), p.Token, p.Session, p.Ago(), p.until("limit"), p.Who())
 	}
 	if len(l.Holders) == 0 && l.delay > 0 {
 		output.Line(w, name, "delayed", "-", "-", "-", "-", "in "+human.Span(l.delay), "-")
 	}
 	for _, p := range l.Waiters {
-		output.Line(w, name, "waiting", p.mode(l), "-", p.Session, human.Span(p.Age)+" ago", p.until("timeout"),
-			p.Who())
+		output.Line(w, name, "waiting", p.mode(l), "-", p.Session, p.Ago(), p.until("timeout"), p.Who())
 	}
 }
 
