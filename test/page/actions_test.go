@@ -100,6 +100,7 @@ func TestPools(t *testing.T) {
 	b.sees("#said", "1 waiter was rejected")
 	grid("held draining free free")
 	b.press(".slots", "3")
+	b.Type("spare")
 	b.confirm("No holder or waiter is affected")
 	grid("held draining free disabled")
 	b.press("#parts", "Enable")

@@ -32,13 +32,14 @@ func TestErrorsAreInView(t *testing.T) {
 		b.inView(selector)
 	}
 	b.Type(strings.Repeat("я", 200))
-	b.Key("Enter")
-	b.sees("#confirm [role=alert]", "256")
+	b.sees("#confirm [role=alert]", "256 bytes", "by 72 characters")
+	b.expect(`!document.querySelector("#confirm form").checkValidity()`)
+	b.Screenshot("long-reason")
 	b.inView("#confirm [role=alert]")
 	b.lacks("#confirm", "may or may not")
 
 	loseResponse.Store(true)
-	b.fill("#why", "new hub")
+	b.fill("#why", " new hub ")
 	b.ClickOn("#do")
 	b.sees("#confirm [role=alert]", "may or may not have been made")
 	for _, size := range [][2]int{{phoneWidth, phoneHeight}, {phoneHeight, 300}, {1280, 800}} {
@@ -77,9 +78,18 @@ func TestReasonsOfNumberedSlots(t *testing.T) {
 
 	b.press("#actions", "Disable a slot")
 	b.fill("#slot", "77")
+	for _, why := range []string{"", " "} {
+		b.fill("#why", why)
+		b.expect(`!document.querySelector("#confirm form").checkValidity()`)
+	}
+	b.fill("#why", "spare")
 	b.review("beyond")
 	b.confirm("beyond the pool's size of 4")
 	b.sees("#said", "Slot 77 is disabled", "beyond the pool's size")
+	b.Until(`document.activeElement.textContent === "Dismiss"`)
+	b.Key("Escape")
+	b.lacks("#said", "Slot 77")
+	b.expect(`document.activeElement.textContent.startsWith("Disable a slot")`)
 }
 
 // TestUnfinishedUpgrade hides the feature slot_reasons. Without it, a request replaces or removes any reason.
@@ -128,6 +138,8 @@ func TestUnfinishedUpgrade(t *testing.T) {
 	c.disable("cracked screen", "pixel-7-000")
 	b.confirm()
 	b.sees("#said", "galaxy-s21-002 is enabled", "another reason: pixel-7-000")
+	b.visit("overview")
+	b.lacks("#said", "another reason")
 	c.wantReasons(map[string]int{"cracked screen": 1, "no signal": 1, "swollen battery": 1})
 }
 
@@ -178,7 +190,7 @@ func TestFocusOutlastsItsButton(t *testing.T) {
 		b.Type("stuck")
 		b.confirm()
 		b.sees(within, "Free now")
-		b.Until(fmt.Sprintf(`document.activeElement.closest(%q)`, within))
+		b.Until(fmt.Sprintf(`document.activeElement.closest(%q) && document.activeElement.textContent === "Free now…"`, within))
 		b.press(within, "Free now")
 		b.ClickOn("#now")
 		b.confirm()

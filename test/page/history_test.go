@@ -108,7 +108,7 @@ func TestWhoHadADevice(t *testing.T) {
 	b.lacks(`[data-key="History"]`, "pixel-10", "pixel-11")
 	b.press(".inventory tbody", "pixel-1")
 	b.hasHolders("running", "maintenance", "culprit")
-	b.sees("#content", "Holds of slot pixel-1 of lab/small", "Began", "about", "UTC+5:30", "holds it now", "the whole pool")
+	b.sees("#content", "Holds of slot pixel-1 of lab/small", "Began", "UTC+5:30", "holds it now", "the whole pool")
 	b.review("device-history")
 
 	// A time without a zone is in the browser's, and the address has it in UTC.
@@ -121,6 +121,30 @@ func TestWhoHadADevice(t *testing.T) {
 	b.review("who-had")
 	b.inZone("America/Chicago")
 	b.hasHolders("culprit")
+
+	// Names and a time are pasted from the page.
+	var shown string
+	b.Eval(`document.querySelector("#rows [data-title=Began]").textContent`, &shown)
+	b.visit("history")
+	b.fill("#ask-lock", "lab/small ")
+	b.fill("#ask-slot", " pixel-1 ")
+	b.fill("#ask-at", shown+" ")
+	b.Key("Enter")
+	b.sees("#summary", "1 hold of slot pixel-1 of lab/small")
+	b.hasHolders("culprit")
+
+	// The device is in the search field.
+	b.visit("history?find=pixel-11")
+	b.fill("#ask-at", during.Format(time.RFC3339))
+	b.Key("Enter")
+	b.sees("#summary", "1 hold of slot pixel-11 of lab/small")
+	b.hasHolders("neighbor")
+	b.expect(`document.querySelector("#find").value === "pixel-11"`)
+	b.visit("history?find=pixel-1&at=" + during.Format(time.RFC3339))
+	b.sees("#summary", "Which do you mean?", "pixel-1 of lab/smaller")
+	b.Screenshot("which-device")
+	b.press("#summary", "pixel-1 of lab/small")
+	b.hasHolders("running")
 
 	b.visit(question("lab/small", "pixel-1", beganAt(maintenance)))
 	b.hasHolders("maintenance")
@@ -141,6 +165,7 @@ func TestWhoHadADevice(t *testing.T) {
 		question("lab/small", "pixel-", gap):                  "has no slot pixel-.",
 		question("lab/smal", "", gap):                         "No lock of exactly this name",
 		"history?lock=lab/small&at=tea+time":                  "is not a time",
+		"history?find=nokia&at=6:15":                          "No lock or device matches",
 		"history?at=6:15":                                     "Name a lock",
 	} {
 		b.visit(fragment)
@@ -167,6 +192,10 @@ func TestWhoHadALock(t *testing.T) {
 	b.visit(question("db", "", kept))
 	b.hasHolders("cron")
 	b.sees("#rows", "kept for another")
+	_, err := c.client.Revoke(t.Context(), "db")
+	check(t, err)
+	b.sees("#rows", "blocked the lock for another")
+	b.hasHolders("cron") // and not "earlier cron"
 	b.visit("history?lock=gpus&slot=1")
 	b.hasHolders("one")
 	b.visit("history?lock=gpus&slot=11")
@@ -232,6 +261,17 @@ func TestLongHistory(t *testing.T) {
 	b.visit("history?lock=phones&from=end")
 	b.sees("#toolbar", "of 5,151")
 	b.review("long-history")
+
+	// A revoked hold stays the answer when it is freed, although its record is no longer among the newest.
+	c.jobs("phones", fields{"selector": "name=pixel-1"}, "hung")
+	c.post("locks/revoke", "phones", fields{"all": true})
+	c.runMany("phones", 3, others...)
+	b.visit(question("phones", "pixel-1", emptySecond()))
+	b.hasHolders("hung")
+	c.post("locks/revoke", "phones", fields{"all": true, "now": true})
+	b.sees("#rows", "lock revoked", "blocked the lock for another")
+	b.hasHolders("hung")
+	b.Screenshot("freed")
 }
 
 func TestFullHistory(t *testing.T) {
@@ -273,6 +313,11 @@ func TestTimesOfQuestions(t *testing.T) {
 		"2026-03-29 02:30":              "skipped",
 		"2026-02-30 06:15":              "no such date",
 		"24:00":                         "no such date",
+		"Jan 4, 20:51:25 UTC+1":         "2027-01-04T19:51:25Z",
+		"4 jan 20:51":                   "2027-01-04T19:51Z",
+		"Dec 31, 20:51:25 UTC":          "2026-12-31T20:51:25Z",
+		"Jul 1, 2025, 06:15:00 UTC+2":   "2025-07-01T04:15:00Z",
+		"Feb 30, 06:15":                 "no such date",
 		"6:15 CST":                      "is not a time",
 	} {
 		var got string
@@ -280,6 +325,16 @@ func TestTimesOfQuestions(t *testing.T) {
 			(p => typeof p === "string" ? p : inUTC(p))(parsePeriod(%q, Date.parse("2027-01-05T11:30:20Z"))))`, text), &got)
 		if !strings.Contains(got, want) {
 			t.Errorf("%q gives %q, want %q", text, got, want)
+		}
+	}
+	for _, locale := range []string{"de", "fr", "fi", "ja", "ko", "ru", "th", "fa", "ar-EG", "pt-BR"} {
+		var got []string
+		b.Eval(fmt.Sprintf(`Promise.all([import("./format.js"), import("./showntime.js")]).then(([f, { inNumbers }]) =>
+			f.shownFormats.map((parts) => f.dateFormat(parts, %q).format(new Date(2026, 10, 8, 6, 15, 30)))
+				.map((text) => inNumbers(text + " UTC+1", Date.parse("2027-01-05"), [%[1]q])))`, locale), &got)
+		const want = "06:15 UTC+1,2026-11-08 06:15 UTC+1,2026-11-08 06:15:30 UTC+1,2026-11-08 06:15:30 UTC+1"
+		if strings.Join(got, ",") != want {
+			t.Errorf("the page reads its own times in %s as %q", locale, got)
 		}
 	}
 }

@@ -215,10 +215,22 @@ func TestDrainOfARack(t *testing.T) {
 	// An empty list would mean slot 0.
 	b.visit("pool/phones?select=host=rack1")
 	b.press(".filter", "Disable 26 slots")
+	b.Type("new hub")
 	b.tick("Free")
 	b.ClickOn("#do")
 	b.sees("#confirm [role=alert]", "Choose at least one slot")
 	c.wantReasons(map[string]int{})
+
+	// Neither a broken device nor a later drain has a reason.
+	c.post("pools/disable", "phones", fields{"names": []string{"pixel-7-000"}, "by": "tester"})
+	c.post("pools/disable", "phones", fields{"select": "host=rack1", "by": "ops"})
+	b.visit("pool/phones?state=disabled")
+	b.sees(".inventory tbody", "disabled by ops", "without a reason")
+	b.press(".filter", "Enable 27 slots")
+	b.tick("No reason given by ops")
+	b.Screenshot("no-reasons")
+	b.confirm("No reason given by tester", "26 slots", "Still disabled afterwards: pixel-7-000")
+	c.wantReasons(map[string]int{"": 1})
 }
 
 func TestThousandSlots(t *testing.T) {
@@ -323,10 +335,19 @@ func TestShortage(t *testing.T) {
 
 	b.press("#attention", "tablet-1")
 	b.sees("#parts", "Blocked by", "1 more slot with model=ipad-10", "ipad-10-006", "25 more", "Reason: the job exited with 99")
+	others := []string{"screen", "battery", "camera"}
+	for _, why := range others {
+		c.disable(why, ipads[0])
+	}
+	b.sees("#parts", "Reasons: the job exited with 99, screen, battery and others")
+	for _, why := range others {
+		c.post("pools/enable", "phones", fields{"whole_pool": true, "why": why})
+	}
 	b.lacks("#parts", "evoke")
 	b.press("#parts", "model=ipad-10")
 	b.hasRows(28)
 	b.sees("#parts", "The pool is blocked", "model=ipad-10", "ipad-10-006")
+	b.Until(`!document.querySelector("#parts").innerText.includes("camera")`)
 	b.press(".filter", "Enable 28 slots")
 	b.confirm("the job exited with 99", "28 slots")
 	b.sees(".filter", "2 held", "26 free")
@@ -359,9 +380,10 @@ func TestLabOfATeam(t *testing.T) {
 		}
 	}
 	b.press(".filter", "Disable 8 slots")
+	b.Type("update")
 	b.confirm()
-	c.wantReasons(map[string]int{"no signal": 1, "": 8})
-	b.sees(".inventory tbody", "disabled by keeper", "without a reason")
+	c.wantReasons(map[string]int{"no signal": 1, "update": 8})
+	b.sees(".inventory tbody", "update by keeper")
 }
 
 // TestSelectorCases runs the table that all implementations of selectors share.

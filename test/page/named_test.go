@@ -51,6 +51,7 @@ func TestNamedPool(t *testing.T) {
 	b.sees("#parts", "the claim of the earlier waiter whole-rack", "1 slot with name=pixel-4")
 	b.visit("pool/phones")
 	b.press(`[data-key="pixel-0"]`, "Disable")
+	b.Type("cracked")
 	b.confirm("pixel-0", "No waiter is rejected", "ui-tests")
 	b.sees(`[data-key="pixel-4"]`, "held", "rerun")
 	b.sees("#parts", "matching slots that are out of service")

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestFirstScreenAndLists(t *testing.T) {
@@ -148,8 +149,13 @@ func TestHostileText(t *testing.T) {
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	c.jobs("job", fields{}, "first")
+	c.applyNames("job", "pixel")
+	c.run("previous", "job", fields{"selector": "name=pixel"})
+	emptySecond()
+	c.jobs("job", fields{"selector": "name=pixel"}, "first")
+	began := time.UnixMilli(int64(c.lock("job").GetHolders()[0].GetBeganUnixMillis())).UTC()
 	b := open(t, c.url+"#lock/job")
+	b.inZone("UTC")
 	b.sees("#parts", "first")
 	check(t, c.Kill(c.leader))
 	warning := "Member " + c.Addresses[c.leader] + " is unreachable"
@@ -164,6 +170,8 @@ func TestFailover(t *testing.T) {
 	b.sees("#state", "Stale data")
 	b.sees("#content", "The current state is unknown", "first")
 	b.review("stale")
+	b.Eval(`location.hash = "overview?find=other"`, nil)
+	b.Until(`!document.querySelector("#rows").innerText.includes("first")`) // the answer to the previous request
 	b.Call("Page.reload", nil, nil)
 	b.sees("#state", "No data", "no leader")
 	check(t, c.StartAll())
@@ -171,4 +179,14 @@ func TestFailover(t *testing.T) {
 	check(t, err)
 	b.sees("#attention", "All is well")
 	b.Until(`!document.querySelector("#state").innerText`)
+
+	// Cluster time has paused without a leader, which must not move the grant.
+	b.visit(question("job", "pixel", began))
+	b.hasHolders("first")
+	b.sees("#rows", began.Format(time.TimeOnly))
+	b.Screenshot("after-failover")
+	b.visit("pool/job")
+	b.Until(fmt.Sprintf(`document.querySelector("[data-title=Since] time")?.title.includes(%q)`, began.Format(time.TimeOnly)))
+	b.sees(`[data-key="History"]`, "since ", began.Format(time.TimeOnly))
+	b.Screenshot("after-failover-pool")
 }

@@ -2,11 +2,15 @@
 
 import { asFailure } from "./api.js";
 import { byId, el, rememberFocus, update } from "./dom.js";
+import { count } from "./format.js";
 import { labelOf, plain, principal } from "./links.js";
 import { muted } from "./widgets.js";
 
 const dialog = byId("confirm", HTMLDialogElement);
+const said = byId("said", HTMLElement);
 const messageMs = 8000;
+/** Every cluster accepts a reason or a label of this size, in UTF-8. */
+const mostBytes = 256;
 let messageTimer = 0;
 let userName = "";
 let restoreFocus = () => {};
@@ -16,15 +20,31 @@ dialog.onclose = () => restoreFocus(); // a refresh may have removed the button 
 /** Fires "change" after each attempt. */
 export const changes = new EventTarget();
 
-/** @type {(text: string, action: () => Action) => HTMLElement} */
-export const actionButton = (text, action) =>
-  el("button", { "data-key": text, onclick: () => confirmAction(action()) }, text);
+/** @type {(text: string, action: () => Action, key?: string) => HTMLElement} */
+export const actionButton = (text, action, key = text) =>
+  el("button", { "data-key": key, onclick: () => confirmAction(action()) }, text);
 
 /** @type {(label: string, name: string, attributes?: Record<string, string | boolean>) => Content} */
 export const field = (label, name, attributes) =>
   el("label", {}, label, el("input", { id: name, name, autocomplete: "off", ...attributes }));
 
-export const nameField = () => field("Your name, for the server's log", "by", { maxlength: "100", value: userName });
+export const nameField = () => field("Your name, for the server's log", "by", { "data-text": "name", value: userName });
+
+/** @type {(label: string, required?: boolean) => Content} */
+export const reasonField = (label, required = true) => field(label, "why", { "data-text": "reason", required });
+
+/**
+ * The attribute maxlength would count characters instead of bytes, and would cut a pasted text silently.
+ * @param {HTMLInputElement} input
+ */
+function problemOf({ value, required, dataset }) {
+  if (required && value && !value.trim()) return "Enter more than white space.";
+  if (!dataset.text) return "";
+  const { read } = new TextEncoder().encodeInto(value.trim(), new Uint8Array(mostBytes));
+  const excess = [...value.trim().slice(read)].length;
+  if (excess === 0) return "";
+  return `The ${dataset.text} has more than ${mostBytes} bytes. Shorten it by ${count(excess, "character")}.`;
+}
 
 /** @type {(client: Client) => Content} */
 export const named = (client) => [el("b", {}, plain(labelOf(client))), principal(client)];
@@ -66,10 +86,12 @@ export function confirmAction(action) {
       el("div.bottom", {}, problem, el("div.buttons", {}, cancel, submit)),
     )
   );
-  const values = () => Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)]));
+  const values = () => Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value).trim()]));
   const drawEffect = () => update("effect", action.effect(values()));
   form.oninput = () => {
-    problem.textContent = "";
+    const texts = [...fields.querySelectorAll("input")];
+    texts.forEach((input) => input.setCustomValidity(problemOf(input)));
+    problem.textContent = texts.map(problemOf).find(Boolean) ?? "";
     drawEffect();
   };
   form.onsubmit = async (event) => {
@@ -82,8 +104,9 @@ export function confirmAction(action) {
     try {
       const result = await action.run(values());
       if (typeof result === "string" || "message" in result) {
-        if (shown()) dismiss();
-        say(typeof result === "string" ? { message: result } : result);
+        const awaited = shown();
+        if (awaited) dismiss();
+        say(typeof result === "string" ? { message: result } : result, awaited);
       } else if (shown()) confirmAction(result);
     } catch (error) {
       problem.textContent = asFailure(error).message;
@@ -104,15 +127,23 @@ export function confirmAction(action) {
   first?.select();
 }
 
+export const hasLastingMessage = () => said.querySelector("button") !== null;
+
 export function clearMessage() {
+  const hadFocus = said.contains(document.activeElement);
   clearTimeout(messageTimer);
   update("said");
+  if (hadFocus) restoreFocus();
 }
 
-/** @param {Outcome} outcome */
-function say({ message, lasting }) {
+/**
+ * @param {Outcome} outcome
+ * @param {boolean} awaited the user has not turned to something else, so the message may take the focus
+ */
+function say({ message, lasting }, awaited = false) {
   clearMessage();
   const close = lasting && el("button", { onclick: clearMessage }, "Dismiss");
   update("said", el("span", { tabindex: lasting && "0" }, message.trim()), close);
+  if (close && awaited) close.focus();
   if (!lasting) messageTimer = setTimeout(clearMessage, messageMs);
 }

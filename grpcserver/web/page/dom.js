@@ -58,7 +58,7 @@ export function update(id, ...content) {
 
 const tabStop = ":is(a[href], button, input):not([tabindex='-1'])";
 
-/** Returns a function that moves the focus to the nearest control, if its element has been removed. */
+/** Returns a function that returns a lost focus to its element, or to the nearest control if that is gone. */
 export function rememberFocus() {
   const focused = document.activeElement;
   /** @type {(Element | null)[]} */
@@ -68,7 +68,7 @@ export function rememberFocus() {
     if (!element.matches("main")) surroundings.push(element.nextElementSibling, element.previousElementSibling);
   }
   return () => {
-    if (focused?.isConnected || document.activeElement !== document.body) return;
+    if (document.activeElement !== document.body) return;
     for (const element of surroundings.filter((candidate) => candidate?.isConnected)) {
       const control = element?.matches(tabStop) ? element : element?.querySelector(tabStop);
       if (control instanceof HTMLElement) control.focus({ preventScroll: true });

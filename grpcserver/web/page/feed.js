@@ -13,7 +13,7 @@ const graceMs = 200;
 
 /** @template {object} T */
 export class Feed {
-  /** @type {T | undefined} The last result. It outlasts a failure. */
+  /** @type {T | undefined} The last result. It outlasts a failure, unless start has changed the request. */
   data;
   /** @type {import("./api.js").Failure | undefined} */
   failure;
@@ -32,6 +32,8 @@ export class Feed {
   #timer = 0;
   /** Numbers the requests, so that a late response to an earlier one is dropped. */
   #request = 0;
+  /** The data answers an earlier request. It stays only for a moment, to avoid a flicker. */
+  #superseded = false;
   #changed;
 
   /** @param {() => void} changed */
@@ -49,6 +51,7 @@ export class Feed {
   start(load, pace) {
     this.#load = load;
     this.#pace = pace;
+    this.#superseded = true;
     this.refresh();
   }
 
@@ -67,6 +70,7 @@ export class Feed {
     this.resumed = this.data !== undefined && Date.now() - this.updated > this.pauseMs + patienceMs;
     this.#after(this.resumed ? graceMs : patienceMs, () => {
       this.overdue = true;
+      if (this.#superseded) this.data = undefined;
       this.#changed();
     });
     const [result] = await Promise.allSettled([this.#load(this.data)]);
@@ -86,6 +90,7 @@ export class Feed {
    */
   #succeed(data, tookMs) {
     this.data = data;
+    this.#superseded = false;
     this.failure = undefined;
     this.updated = Date.now();
     const restMs = this.#pace?.(tookMs) ?? 0;
@@ -96,6 +101,7 @@ export class Feed {
   /** @param {unknown} error */
   #fail(error) {
     this.failure = asFailure(error);
+    if (this.#superseded) this.data = undefined;
     this.pauseMs = intervalMs * (1 + Math.random()); // or a quota would always refuse the same feed
   }
 

@@ -30,6 +30,21 @@ const day = /** @type {const} */ ({ month: "short", day: "numeric" });
 const minute = /** @type {const} */ ({ hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 const second = /** @type {const} */ ({ ...minute, second: "2-digit" });
 
+/** The formats of moment and date, which showntime.js reads back. */
+export const shownFormats = /** @type {const} */ ([
+  minute,
+  { ...day, ...minute },
+  { ...day, ...second },
+  { year: "numeric", ...day, ...second },
+]);
+
+/**
+ * The order and the names are the locale's, but the calendar and the digits are those of the rest of the page.
+ * @type {(parts: Intl.DateTimeFormatOptions, locale?: string) => Intl.DateTimeFormat}
+ */
+export const dateFormat = (parts, locale) =>
+  new Intl.DateTimeFormat(locale, { ...parts, calendar: "gregory", numberingSystem: "latn" });
+
 /** @type {(time: number, precision: "day" | "minute" | "second") => string} */
 export const clock = (time, precision) => new Date(time).toLocaleString(undefined, { day, minute, second }[precision]);
 
@@ -41,7 +56,7 @@ let momentFormats;
  * @type {(time: number, now: number) => string}
  */
 export function moment(time, now) {
-  momentFormats ??= [minute, { ...day, ...minute }].map((parts) => new Intl.DateTimeFormat(undefined, parts));
+  momentFormats ??= shownFormats.slice(0, 2).map((parts) => dateFormat(parts));
   const [short, long] = momentFormats;
   return (new Date(time).toDateString() === new Date(now).toDateString() ? short : long).format(time);
 }
@@ -72,9 +87,7 @@ let dateFormats;
  */
 export function date(time) {
   if (!time) return "unknown";
-  dateFormats ??= [undefined, /** @type {const} */ ("numeric")].map(
-    (year) => new Intl.DateTimeFormat(undefined, { year, ...day, ...second }),
-  );
+  dateFormats ??= shownFormats.slice(2).map((parts) => dateFormat(parts));
   const [short, long] = dateFormats;
   const instant = new Date(time);
   const format = instant.getFullYear() === new Date().getFullYear() ? short : long;

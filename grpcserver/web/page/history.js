@@ -4,12 +4,13 @@ import { getLock } from "./api.js";
 import { sorted } from "./arrange.js";
 import { el } from "./dom.js";
 import { count, date, lasted } from "./format.js";
-import { failed, heldSlots, whatIsRecorded } from "./holds.js";
+import { failed, heldSlots, stateOf, whatIsRecorded } from "./holds.js";
 import { labelOf, lockLink, plain, who } from "./links.js";
 import { parsePeriod } from "./period.js";
 import { coversAll } from "./permissions.js";
 import { largestPage, readNewest, readOlder } from "./records.js";
 import { historyAddress, showList } from "./route.js";
+import { choiceOfSubjects, subjectsOf } from "./subjects.js";
 import { answer, beginningOf, holdsAround, holdsOf, whatMayBeMissing } from "./whohad.js";
 import { badge, commaList, empty, footnote, handler, muted, notice } from "./widgets.js";
 
@@ -79,12 +80,21 @@ function pageStart({ from, limit }, matches) {
  * Returns the period that a query asks about, or its problem.
  * @type {(query: Query) => Period | string | undefined}
  */
-function periodOf({ lock, slot, at }) {
-  if (!lock && (slot || at)) return "Name a lock or pool too.";
+function periodOf({ lock, at }) {
+  if (!lock && at) return "Name a lock, a pool or a device too.";
   return at ? parsePeriod(at, Date.now()) : undefined;
 }
 
-/** @type {(problem: string) => Rows<EndedHold>} */
+/**
+ * Lists the tokens of the revoked and kept holds that have stopped blocking the lock, which changes their records.
+ * @type {(before?: LockState, now?: LockState) => string[]}
+ */
+function freedBetween(before, now) {
+  const holders = new Set(now?.holders.map(({ token }) => token));
+  return before?.holders.filter((hold) => stateOf(hold) && !holders.has(hold.token)).map(({ token }) => token) ?? [];
+}
+
+/** @type {(problem: Content) => Rows<EndedHold>} */
 const refusal = (problem) => ({ items: [], more: false, summary: () => notice("amber", problem), foot: () => "" });
 
 /** @type {(losses: boolean) => List<EndedHold>["load"]} */
@@ -111,8 +121,9 @@ const loader = (losses) => async (query, previous) => {
     [lock, past] = [known.lock, await readOlder(source, known.past)];
   } else {
     const state = name ? await getLock(name) : undefined; // first, so that a hold that ends now is not missed
+    const changed = freedBetween(known?.lock, state);
     const first = needsAll || slot || query.from ? largestPage : limit + 1;
-    [lock, past] = [state, await readNewest(source, known?.past, first, (fresh) => suffice(fresh, state))];
+    [lock, past] = [state, await readNewest(source, known?.past, first, (fresh) => suffice(fresh, state), changed)];
   }
   const reading = { source: JSON.stringify(source), lock, past };
   const page = () => pageOf(query, past, lock && { lock, past, slot, period });
@@ -121,6 +132,24 @@ const loader = (losses) => async (query, previous) => {
   const progress = `Loading… ${count(past.history.length, "record")} so far.`;
   return { items, more: true, unfinished: true, reading, foot: () => empty(progress) };
 };
+
+/**
+ * A question may name only a device, or have its subject in the search field.
+ * @type {List<EndedHold>["load"]}
+ */
+async function loadHistory(query, previous) {
+  const load = loader(false);
+  const text = query.slot || (query.at ? query.find : "");
+  if (query.lock || !text) return load(query, previous);
+  let subject = previous?.subject;
+  if (subject?.text !== text) {
+    const found = await subjectsOf(text);
+    const exact = found.filter(({ lock, slot }) => (slot || lock) === text);
+    if (exact.length !== 1) return refusal(choiceOfSubjects(text, found, query.at));
+    subject = { text, ...exact[0] };
+  }
+  return { ...(await load({ ...query, lock: subject.lock, slot: subject.slot }, previous)), subject };
+}
 
 /** @type {(query: Query, past: PastHolds, question?: Question) => Rows<EndedHold>} */
 function pageOf(query, past, question) {
@@ -184,9 +213,9 @@ export const history = {
   title: "History",
   hint: "Search history by lock, slot, label or session",
   empty: `No ended holds are on record. ${whatIsRecorded}`,
-  unfound: "No matches are on record. To ask about a time, use the fields above.",
+  unfound: "No matches are on record.",
   settings: ["lock", "slot", "at", "from", "sort"],
-  load: loader(false),
+  load: loadHistory,
   key: (h) => h.token,
   name: (h) => h.lock,
   warn: failed,

@@ -3,7 +3,7 @@
 import { byId, el, update } from "./dom.js";
 import { zoneAt } from "./format.js";
 import { inOwnZone, inUTC, parsePeriod } from "./period.js";
-import { showList } from "./route.js";
+import { currentRoute, showList } from "./route.js";
 
 const form = byId("ask", HTMLFormElement);
 const [lock, slot, at] = ["ask-lock", "ask-slot", "ask-at"].map((id) => byId(id, HTMLInputElement));
@@ -13,7 +13,7 @@ const [lock, slot, at] = ["ask-lock", "ask-slot", "ask-at"].map((id) => byId(id,
  * @type {(text: string, format: (period: import("./period.js").Period) => string) => string}
  */
 function rewritten(text, format) {
-  const period = parsePeriod(text, Date.now());
+  const period = text && parsePeriod(text, Date.now());
   return typeof period === "string" ? text : format(period);
 }
 
@@ -41,11 +41,20 @@ export function offerNames(reading) {
   );
 }
 
+/**
+ * Drops the white space that a pasted name may have around it. A name that came from a link is exact.
+ * @type {(field: HTMLInputElement, parameter: string) => string}
+ */
+const nameIn = ({ value }, parameter) => (value === currentRoute().params.get(parameter) ? value : value.trim());
+
 export function setUpHistoryForm() {
   form.onsubmit = (event) => {
     event.preventDefault();
     const time = rewritten(at.value.trim(), inUTC);
     at.value = rewritten(time, inOwnZone);
-    showList({ lock: lock.value, slot: slot.value, at: time, find: "", from: "", group: "" });
+    lock.value = nameIn(lock, "lock");
+    slot.value = nameIn(slot, "slot");
+    const question = { lock: lock.value, slot: slot.value, at: time, from: "", group: "" };
+    showList(lock.value || slot.value ? { ...question, find: "" } : question);
   };
 }

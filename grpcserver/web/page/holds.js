@@ -21,6 +21,12 @@ export const longestWait = (lock) => lock.waiters.reduce((most, w) => Math.max(m
 export const nextWaiter = (lock) => lock.waiters.find((w) => w.upgrade) ?? lock.waiters[0];
 
 /**
+ * Without a recorded date, the result may be too late: an age leaves out the time without a leader.
+ * @type {(hold: Holder, now: number) => number}
+ */
+export const grantOf = ({ began, age_seconds }, now) => (began ? Date.parse(began) : now - 1000 * age_seconds);
+
+/**
  * Describes a hold whose token is no longer valid. It returns "" for any other.
  * @param {Holder} hold
  */

@@ -1,5 +1,6 @@
 // Keyboard shortcuts. Tab and Enter reach everything without them.
 
+import { clearMessage, hasLastingMessage } from "./confirm.js";
 import { byId } from "./dom.js";
 import { isSheetOpen, leaveSheet } from "./sheet.js";
 
@@ -27,6 +28,7 @@ export function handleKey(event) {
   const filter = document.getElementById("slot-find");
   const step = steps[event.key];
   if (step && filter && document.activeElement?.closest(".inventory")) moveFocus(filter, ".inventory .open", step);
+  else if (event.key === "Escape" && hasLastingMessage()) clearMessage();
   else if (typing && event.target !== search) return;
   else if (event.key === "/" && !typing) (filter ?? search).focus();
   else if (event.key === "Escape" && inSheet) leaveSheet();

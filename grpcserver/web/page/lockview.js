@@ -2,7 +2,7 @@
 
 import { asFailure, Failure, getLock } from "./api.js";
 import { el } from "./dom.js";
-import { count, duration } from "./format.js";
+import { count, date, duration } from "./format.js";
 import {
   heldSlots,
   holderCount,
@@ -195,7 +195,8 @@ function holders(lock, mayRevoke, holds = lock.holders) {
       el("div.spread", {}, el("h3", {}, who(hold)), mayRevoke && revokeButton(lock, hold)),
       stateOf(hold) && el("p", {}, badge(stateOf(hold), hold.revoked ? "red" : "amber")),
       facts({
-        "Held for": [age(hold.age_seconds), muted(leaseOf(hold))],
+        Since: hold.began && date(hold.began),
+        "Held for": [age(hold.age_seconds, hold.began), muted(leaseOf(hold))],
         Holds: heldSlots(hold) ?? (hold.weight !== undefined && count(hold.weight, "slot")),
         "Dirty at grant": dirtySlots(hold),
         "Skipped runs": skippedRun(hold),

@@ -2,7 +2,7 @@
 
 import { Failure } from "./api.js";
 import { checkedSlots, checklist } from "./checklist.js";
-import { affected, field, named, nameField } from "./confirm.js";
+import { affected, named, nameField, reasonField } from "./confirm.js";
 import { el } from "./dom.js";
 import { count } from "./format.js";
 import { slotNames, wishOf } from "./holds.js";
@@ -35,7 +35,7 @@ export function disableNamed(lock, rows, all) {
     verb: "Disable",
     dangerous: true,
     choices: rows.length > 1 && checklist(groups, true),
-    fields: [field("Reason", "why", { maxlength: "256" }), nameField()],
+    fields: [reasonField("Reason"), nameField()],
     effect: (values) => effectOfDisabling(lock, chosenOf(values), all),
     async run(values) {
       if (chosenOf(values).length === 0) throw new Failure("Choose at least one slot.", 400);

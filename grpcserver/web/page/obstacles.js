@@ -47,7 +47,7 @@ function causes(obstacle, pool) {
     missing_slots > 0 &&
       (obstacle.shortage
         ? tooFewMatches(obstacle, obstacle.shortage)
-        : [tooFewSlots(missing_slots, pool), reasonsForWaiter(obstacle.disabled_reasons)]),
+        : [tooFewSlots(missing_slots, pool), reasonsForWaiter(obstacle.disabled_reasons, obstacle.more_reasons)]),
   ];
   return joined(parts, ", and by ");
 }
@@ -57,7 +57,7 @@ const tooFewMatches = ({ lock, missing_slots = 0 }, shortage) => [
   `matching slots that are out of service: it needs ${count(missing_slots, "more slot")}`,
   wantedSlots(lock, shortage),
   muted(" (disabled: ", disabledMatches(shortage), ")"),
-  reasonsForWaiter(shortage.reasons),
+  reasonsForWaiter(shortage.reasons, shortage.more_reasons),
 ];
 
 /** @type {(missing: number, pool?: Pool) => string} */
@@ -68,9 +68,9 @@ function tooFewSlots(missing, pool) {
 }
 
 /** @param {Pool} pool which is blocked, and has no names */
-export const whyBlocked = ({ missing_slots = 0, disabled_reasons }) => [
+export const whyBlocked = ({ missing_slots = 0, disabled_reasons, more_reasons }) => [
   `The next waiter needs ${count(missing_slots, "more slot")} in service. Nobody passes it, so the free slots stay idle`,
-  reasonsForWaiter(disabled_reasons),
+  reasonsForWaiter(disabled_reasons, more_reasons),
   ".",
 ];
 

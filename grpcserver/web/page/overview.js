@@ -176,7 +176,7 @@ function stuckHolds({ stuck = [], counts }) {
     entry(
       lock,
       lockLink(lock),
-      el("b", {}, age(holder.age_seconds)),
+      el("b", {}, age(holder.age_seconds, holder.began)),
       [muted("Held by "), who(holder)],
       muted(skippedRun(holder)),
     ),

@@ -116,7 +116,7 @@ function loadDetail() {
 }
 
 function navigate() {
-  const previous = list;
+  const [previous, previousName] = [list, route.detail?.name];
   route = currentRoute();
   if (!lists.has(route.view)) route.view = "overview";
   list = lists.get(route.view) ?? overviewList;
@@ -124,6 +124,7 @@ function navigate() {
     rows.stop();
     scrollTo(0, 0);
   }
+  if (list !== previous || route.detail?.name !== previousName) clearMessage();
   document.title = [list.title, route.detail?.name, location.host].filter(Boolean).join(" – ");
   dismiss();
   drawSearch(route);

@@ -1,6 +1,7 @@
 // The time that a user asks about, such as "6:15" or "2027-01-05T06:15:32Z".
 
 import { offsetAt, zoneAt } from "./format.js";
+import { inNumbers } from "./showntime.js";
 
 /** @typedef {{from: number, to: number}} Period a minute or a second, without its end */
 
@@ -58,7 +59,7 @@ function localInstants(wall) {
  */
 export function parsePeriod(text, now) {
   /** @type {Parts | undefined} */
-  const parts = pattern.exec(text.trim())?.groups;
+  const parts = (pattern.exec(text.trim()) ?? pattern.exec(inNumbers(text.trim(), now)))?.groups;
   if (!parts) return `"${text}" is not a time. ${examples}`;
   const [time, offset] = [timeOfDay(parts), statedOffset(parts)];
   const present = wallClock(now, offset ?? offsetAt(now));

@@ -1,7 +1,7 @@
 // What dlm pools can do.
 
 import { Failure, getLock, post } from "./api.js";
-import { affected, field, named, nameField } from "./confirm.js";
+import { affected, field, named, nameField, reasonField } from "./confirm.js";
 import { el } from "./dom.js";
 import { count, slotList } from "./format.js";
 import { wishOf } from "./holds.js";
@@ -134,11 +134,7 @@ export const disableSlot = (lock, chosen) => ({
   title: ["Disable a slot of ", plain(lock.lock), "?"],
   verb: "Disable",
   dangerous: true,
-  fields: [
-    field("Reason", "why", { maxlength: "256" }),
-    numberField("Slot", "slot", chosen, mostSlots - 1),
-    nameField(),
-  ],
+  fields: [reasonField("Reason"), numberField("Slot", "slot", chosen, mostSlots - 1), nameField()],
   effect: ({ slot }) => slot && effectOfDisabling(lock, Number(slot)),
   run(values) {
     const slot = Number(values.slot);

@@ -23,11 +23,16 @@ export const authorOf = ({ by, by_client }) => [by_client, by].filter(Boolean).j
 
 /**
  * Lists each slot under each of its reasons, the commonest reason first.
- * @type {<T extends {disabled?: DisabledSlot}>(slots: T[]) => {why: string, slots: T[]}[]}
+ * @type {<T extends {disabled?: DisabledSlot}>(slots: T[], keyOf?: (reason: Reason) => string) =>
+ *   {why: string, first: Reason, slots: T[]}[]}
  */
-export function byReason(slots) {
-  const pairs = slots.flatMap((slot) => textsOf(slot.disabled).map((why) => ({ why, slot })));
-  return groupedBy(pairs, ({ why }) => why).map(([why, group]) => ({ why, slots: group.map(({ slot }) => slot) }));
+export function byReason(slots, keyOf = ({ why = "" }) => why) {
+  const pairs = slots.flatMap((slot) => reasonsOf(slot.disabled).map((reason) => ({ reason, slot })));
+  return groupedBy(pairs, ({ reason }) => keyOf(reason)).map(([, group]) => ({
+    why: group[0].reason.why ?? "",
+    first: group[0].reason,
+    slots: group.map(({ slot }) => slot),
+  }));
 }
 
 /** @param {string} why */
@@ -48,7 +53,11 @@ export function commonReasons(records) {
 
 /**
  * Lists the reasons that the server gives to a waiter.
- * @type {(texts?: string[]) => Content}
+ * @type {(texts?: string[], more?: boolean) => Content}
  */
-export const reasonsForWaiter = (texts = []) =>
-  texts.length > 0 && [texts.length > 1 ? ". Reasons: " : ". Reason: ", commaList(texts.map(inList))];
+export const reasonsForWaiter = (texts = [], more = false) =>
+  texts.length > 0 && [
+    texts.length > 1 ? ". Reasons: " : ". Reason: ",
+    commaList(texts.map(inList)),
+    more && " and others",
+  ];

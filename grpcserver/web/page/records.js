@@ -28,16 +28,19 @@ export async function readOlder(source, known) {
  * @param {PastHolds | undefined} known
  * @param {number} limit of the first page, if nothing is known
  * @param {(past: PastHolds) => boolean} suffice reports whether no older records are needed
+ * @param {string[]} changed the tokens of known records that must be read again
  * @returns {Promise<PastHolds>}
  */
-export async function readNewest(source, known, limit, suffice) {
+export async function readNewest(source, known, limit, suffice, changed = []) {
   if (!known || known.history.length > mostKept) return readPage(source, Math.min(limit, largestPage));
   let fresh = await readPage(source, Math.min(limit, refreshedPage + 1));
   while (fresh.next && !suffice(fresh)) {
     const last = fresh.history.at(-1)?.token;
     const overlap = known.history.findIndex((hold) => hold.token === last) + 1;
-    if (overlap > 0)
-      return { ...fresh, history: [...fresh.history, ...known.history.slice(overlap)], next: known.next };
+    const older = known.history.slice(overlap);
+    if (overlap > 0 && !older.some(({ token }) => changed.includes(token))) {
+      return { ...fresh, history: [...fresh.history, ...older], next: known.next };
+    }
     fresh = await readOlder(source, fresh);
   }
   return fresh;

@@ -4,9 +4,9 @@
 import { asFailure, Failure, getPool, hasFeature, post } from "./api.js";
 import { checkedSlots, checklist } from "./checklist.js";
 import { el } from "./dom.js";
-import { count } from "./format.js";
+import { count, date } from "./format.js";
 import { plain } from "./links.js";
-import { byReason, textsOf } from "./reasons.js";
+import { authorOf, byReason, textsOf } from "./reasons.js";
 
 /** @typedef {{number: number, name: string, disabled?: DisabledSlot}} Target */
 /** @typedef {{why: string, slots: Target[]}} Removal */
@@ -91,24 +91,39 @@ export async function removeReasons(lock, removals, by) {
 }
 
 /**
+ * Identifies a drain by its text. Without one, slots belong together only if one change has disabled them.
+ * @param {Reason} reason
+ */
+const drainOf = (reason) => reason.why || `\n${reason.since} ${authorOf(reason)}`;
+
+/** @type {(reason: Reason) => Content} */
+function titleOf(reason) {
+  if (reason.why) return plain(reason.why);
+  return [
+    "No reason given",
+    authorOf(reason) && [" by ", plain(authorOf(reason))],
+    reason.since && ` on ${date(reason.since)}`,
+  ];
+}
+
+/**
  * Offers the reasons of disabled slots. If there are several, none is chosen at first, so that the end
  * of a drain does not return a broken device too.
  * @template {Target} T
  * @param {T[]} slots
  */
 export function reasonChoices(slots) {
-  const groups = byReason(slots).map((group) => ({
-    ...group,
-    title: group.why ? plain(group.why) : "No reason given",
-  }));
+  const groups = byReason(slots, drainOf).map((group) => ({ ...group, title: titleOf(group.first) }));
   const several = groups.length > 1;
   const asks = several || slots.length > 1;
   const intro = several
     ? "Choose the reasons to remove. A slot returns to service when it has none."
     : "All were disabled for one reason:";
+  /** @param {Record<string, string>} values */
+  const chosenIn = (values) => (asks ? checkedSlots(groups, values) : [slots]);
   /** @type {(values: Record<string, string>) => {why: string, slots: T[]}[]} */
   const removals = (values) => {
-    const chosen = asks ? checkedSlots(groups, values) : [slots];
+    const chosen = chosenIn(values);
     return groups.map(({ why }, i) => ({ why, slots: chosen[i] })).filter((removal) => removal.slots.length > 0);
   };
   return {
@@ -117,8 +132,9 @@ export function reasonChoices(slots) {
     removals,
     /** Lists the slots that lose all their reasons. @param {Record<string, string>} values */
     freed(values) {
-      const removed = new Map(removals(values).map((removal) => [removal.why, new Set(removal.slots)]));
-      return slots.filter((slot) => textsOf(slot.disabled).every((why) => removed.get(why)?.has(slot)));
+      const chosen = chosenIn(values).map((members) => new Set(members));
+      const staying = new Set(groups.flatMap((group, i) => group.slots.filter((slot) => !chosen[i].has(slot))));
+      return slots.filter((slot) => !staying.has(slot));
     },
   };
 }

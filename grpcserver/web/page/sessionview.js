@@ -116,7 +116,7 @@ function waitEntry({ lock, own, position }) {
 /** @type {(hold: SessionLocks["holds"][number], may: Permitted) => Content} */
 function holdEntry({ lock, own }, may) {
   const waiters = waiterCount(lock) > 0 && badge(count(waiterCount(lock), "waiter"), "blue");
-  const state = stateOf(own) || [heldSlots(own) ?? own.mode, ", held for ", age(own.age_seconds)];
+  const state = stateOf(own) || [heldSlots(own) ?? own.mode, ", held for ", age(own.age_seconds, own.began)];
   return el(
     "div.entry.spread",
     { "data-key": own.token },

@@ -3,7 +3,7 @@
 import { groupedBy } from "./arrange.js";
 import { el } from "./dom.js";
 import { date, duration, moment } from "./format.js";
-import { holderName } from "./holds.js";
+import { grantOf, holderName } from "./holds.js";
 import { isHeld } from "./inventory.js";
 import { labelOf, linked, plain } from "./links.js";
 import { authorOf, reasonsOf } from "./reasons.js";
@@ -157,8 +157,7 @@ const timeOf = (time, now) => el("time", { title: date(time) }, moment(time, now
  */
 export function timeColumns(now) {
   /** @param {Row} row */
-  const since = ({ holder, disabled }) =>
-    holder ? now - 1000 * holder.age_seconds : Date.parse(disabled?.since ?? "") || 0;
+  const since = ({ holder, disabled }) => (holder ? grantOf(holder, now) : Date.parse(disabled?.since ?? "") || 0);
   return [
     {
       title: "Since",

@@ -3,7 +3,7 @@
 import { Failure } from "./api.js";
 import { el } from "./dom.js";
 import { clock, count, date, lasted, zoneAt } from "./format.js";
-import { failed, heldSlots, stateOf, whatIsRecorded } from "./holds.js";
+import { failed, grantOf, heldSlots, stateOf, whatIsRecorded } from "./holds.js";
 import { labelOf, plain, who } from "./links.js";
 import { addressOf, historyAddress } from "./route.js";
 import { card, empty, footnote, legend } from "./widgets.js";
@@ -80,8 +80,8 @@ function timeline(lock, bars, names) {
 
 /** @type {(hold: Holder, now: number) => Bar} */
 function currentBar(hold, now) {
-  const from = now - hold.age_seconds * 1000;
-  const times = `since about ${date(from)} (${lasted(hold.age_seconds)})`;
+  const from = Math.min(now, grantOf(hold, now));
+  const times = `since ${hold.began ? date(hold.began) : `about ${date(from)}`} (${lasted(hold.age_seconds)})`;
   return { hold, kind: "current", from, to: now, wait: 0, outcome: stateOf(hold) || "holds it now", times };
 }
 

@@ -19,6 +19,7 @@ interface Holder extends Party {
   token: string;
   slots?: number[];
   named_slots?: NamedSlot[];
+  began?: string;
   value?: string;
   value_base64?: string;
   lease_seconds?: number;
@@ -49,6 +50,7 @@ interface Obstacle {
   missing_slots_ahead?: number;
   shortage?: Shortage;
   disabled_reasons?: string[];
+  more_reasons?: boolean;
 }
 
 interface Shortage {
@@ -60,6 +62,7 @@ interface Shortage {
   disabled: number[];
   disabled_names: string[];
   reasons?: string[];
+  more_reasons?: boolean;
 }
 
 interface LockState {
@@ -92,6 +95,7 @@ interface Pool {
   unlisted_shortages?: number;
   disabled: DisabledSlot[];
   disabled_reasons?: string[];
+  more_reasons?: boolean;
   named?: boolean;
   /** Only in the list of pools. */
   inventory?: NamedSlot[];
@@ -143,6 +147,7 @@ interface EndedHold extends Client {
   named_slots?: NamedSlot[];
   began?: string;
   ended?: string;
+  freed?: string;
   held_seconds: number;
   waited_seconds: number;
   reason: string;
@@ -277,6 +282,8 @@ interface Rows<T> {
   /** The next load continues this one. */
   unfinished?: boolean;
   reading?: Reading;
+  /** The lock or device that a search of the history has turned out to name. */
+  subject?: { text: string; lock: string; slot: string };
 }
 
 /** What a list has read of the history. */

@@ -47,10 +47,10 @@ export function holdsOf({ lock, past, slot }) {
 }
 
 /**
- * Is NaN if the record has no dates.
+ * Returns when a hold stopped blocking the lock. It is NaN if the record has no dates.
  * @type {(hold: EndedHold, now: number) => number}
  */
-const endOf = (hold, now) => (hold.current ? now : Date.parse(hold.ended ?? ""));
+const endOf = (hold, now) => (hold.current ? now : Date.parse(hold.freed ?? hold.ended ?? ""));
 
 /**
  * Without a recorded date, the result may be too late: a duration leaves out the time without a leader.
@@ -175,7 +175,7 @@ export function whatMayBeMissing({ lock, slot }) {
   return [
     `Records can be missing. ${short} that lasts under a second may get none. A full history drops old records, and a `,
     "restore drops all. A holder that lost its lock may have gone on working. Times are by the leader's clock.",
-    lock.holders.some((hold) => mayHaveHad(hold, slot)) &&
+    lock.holders.some((hold) => mayHaveHad(hold, slot) && !hold.began) &&
       " A current hold began earlier than it seems if the cluster has since been without a leader.",
   ];
 }

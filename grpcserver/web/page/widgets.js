@@ -21,8 +21,14 @@ export const empty = (...content) => el("p.empty", {}, content);
 /** @type {(...content: Content[]) => HTMLElement} */
 export const footnote = (...content) => el("p.card-foot", {}, content);
 
-/** @type {(seconds: number) => HTMLElement} */
-export const age = (seconds) => el("time", { title: `since ${date(Date.now() - seconds * 1000)}` }, duration(seconds));
+/**
+ * A duration leaves out the time without a leader, so only a recorded date tells when it began.
+ * @type {(seconds: number, began?: string) => HTMLElement}
+ */
+export function age(seconds, began) {
+  const since = began ? date(began) : `${date(Date.now() - seconds * 1000)} or earlier`;
+  return el("time", { title: `since ${since}` }, duration(seconds));
+}
 
 /** @type {(title: string, aside: Content, ...content: Content[]) => HTMLElement} */
 export const card = (title, aside, ...content) =>
