@@ -91,7 +91,7 @@ func (p Page) globalFlagNames() string {
 		if f.Shorthand != "" {
 			name = "-" + f.Shorthand + "/" + name
 		}
-		names = append(names, name+placeholder(f))
+		names = append(names, name)
 	}
 	return section("Global flags", []string{wrap.List("  ", 2, Width, names)})
 }
