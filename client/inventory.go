@@ -39,6 +39,11 @@ type Applied struct {
 // PoolPrune lets [Client.ApplyInventory] remove the slots that the inventory lacks.
 func PoolPrune() PoolOption { return func(o *poolOptions) { o.prune = true } }
 
+// PoolMerge makes [Client.ApplyInventory] change only the listed attributes of the listed slots, and add
+// the slots that are new. An empty value removes an attribute. The cluster merges in one step, so
+// concurrent merges lose nothing. Below log format 12, the call fails with [ErrUnsupported].
+func PoolMerge() PoolOption { return func(o *poolOptions) { o.merge = true } }
+
 // PoolNameHeld lets [Client.ApplyInventory] give a pool its first names while it has holders. Those
 // holders know their slots only by number, so the inventory must give each name the number by which they
 // know that slot.

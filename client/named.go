@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"strings"
@@ -44,6 +45,11 @@ func Select(selector string) LockOption {
 		}
 	}
 }
+
+// EvenDisabled takes a slot also while it is disabled, as for the test of a repair. The slot stays
+// disabled. It needs a [Select] with a term such as "name=pixel-a", and the pools permission. Below log
+// format 12, the call fails with [ErrUnsupported].
+func EvenDisabled() LockOption { return func(o *lockOptions) { o.acquire.EvenDisabled = true } }
 
 // NamedSlots describes the hold's [Lock.Slots] as of the grant. It returns nil if they have no names.
 func (lk *Lock) NamedSlots() []Slot {
@@ -90,8 +96,24 @@ func (lk *Lock) MarkClean() error {
 // waiter gets them. It needs no pools permission. The reason why is truncated to 256 bytes. The errors
 // are those of [Lock.MarkClean].
 func (lk *Lock) MarkDisabled(why string) error {
-	why = strings.ToValidUTF8(why[:min(len(why), dlmv1.MaxSlotTextBytes)], "")
-	return lk.markSlots(func(l *loop) { l.engine.MarkDisabled(lk.s.id, lk.Token(), why) })
+	return lk.markSlots(func(l *loop) { l.engine.MarkDisabled(lk.s.id, lk.Token(), cutReason(why)) })
+}
+
+// DisableSlots is like [Lock.MarkDisabled], but disables the named slots at once. So they stay out of
+// service also if the hold is lost later. The hold continues.
+//
+// It disables nothing if the hold is already lost. Below log format 12, it fails with [ErrUnsupported].
+func (lk *Lock) DisableSlots(ctx context.Context, why string) error {
+	what := func(token uint64) string { return fmt.Sprintf("disable the slots of %q (token %d)", lk.name, token) }
+	_, err := lk.fenced(ctx, what, func(token uint64) *dlmv1.Request {
+		op := &dlmv1.DisableHeld{Lock: lk.name, Token: token, Why: cutReason(why)}
+		return &dlmv1.Request{Op: &dlmv1.Request_DisableHeld{DisableHeld: op}}
+	})
+	return err
+}
+
+func cutReason(why string) string {
+	return strings.ToValidUTF8(why[:min(len(why), dlmv1.MaxSlotTextBytes)], "")
 }
 
 func (lk *Lock) markSlots(mark func(*loop)) error {

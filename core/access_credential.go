@@ -85,7 +85,7 @@ func startsWork(r *dlmv1.Request) bool {
 		return !isDowngrade
 	case *dlmv1.Request_KeepAlive, *dlmv1.Request_Renew, *dlmv1.Request_Attach,
 		*dlmv1.Request_Append, *dlmv1.Request_Delete, *dlmv1.Request_SetValue, *dlmv1.Request_ReportExit,
-		*dlmv1.Request_Release, *dlmv1.Request_Cancel, *dlmv1.Request_Close:
+		*dlmv1.Request_DisableHeld, *dlmv1.Request_Release, *dlmv1.Request_Cancel, *dlmv1.Request_Close:
 		return false
 	}
 	return true

@@ -220,5 +220,9 @@ func (c *Core) rejectUnauthorizedWaiters() {
 }
 
 func (c *Core) authorizeWaiter(w *waiter) reject.Rejection {
-	return c.authorize(w.session.who, permission.Need{Verb: verbOf(w.mode), Name: w.lock.name})
+	f := c.authorize(w.session.who, permission.Need{Verb: verbOf(w.mode), Name: w.lock.name})
+	if f.Reason == dlmv1.Reason_REASON_OK && w.options.get().evenDisabled {
+		return c.authorize(w.session.who, needForDisabled(w.lock.name))
+	}
+	return f
 }

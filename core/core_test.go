@@ -94,6 +94,8 @@ func (x *table) req(s uint64, op any) *dlmv1.Request {
 		r.Op = &dlmv1.Request_Delete{Delete: op}
 	case *dlmv1.SetValue:
 		r.Op = &dlmv1.Request_SetValue{SetValue: op}
+	case *dlmv1.DisableHeld:
+		r.Op = &dlmv1.Request_DisableHeld{DisableHeld: op}
 	case *dlmv1.ReportExit:
 		r.Op = &dlmv1.Request_ReportExit{ReportExit: op}
 	case *dlmv1.SetLimits:

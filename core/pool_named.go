@@ -6,6 +6,7 @@ import (
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/core/internal/claims"
 	"dlm/core/internal/invariant"
+	"dlm/core/internal/reject"
 	"dlm/internal/inventory"
 )
 
@@ -119,12 +120,32 @@ func (c *Core) markSlots(h *hold, ending *dlmv1.Ending) {
 		p.named.clean = p.named.clean.Or(h.occupies())
 	}
 	if ending.Disable && c.mayAcquireAgain(h) {
-		slots, why := h.occupies(), cmp.Or(ending.Why, dlmv1.HolderReason)
-		if c.before(slotReasons) { // an operator's reason stays
-			slots, why = slots.And(p.named.queue.InService()), ending.Why
-		}
-		c.poolEvent(h.session, p.name, c.addReason(h.session, p, slots, why).text)
+		c.addHolderReason(h, p, ending.Why)
 	}
+}
+
+// disableHeld disables the named slots of a hold that continues.
+func (c *Core) disableHeld(s *session, seq uint64, op *dlmv1.DisableHeld) *dlmv1.Answer {
+	h, f := c.validHold(s, op.Lock, op.Token)
+	switch {
+	case h == nil:
+		return c.reject(s, seq, f)
+	case !dlmv1.HasNames(h.slots()):
+		return c.reject(s, seq, reject.Invalid("the hold has no named slots"))
+	}
+	c.addHolderReason(h, c.pools.find(op.Lock), op.Why)
+	c.serve(h.lock) // a waiter that now has too few matches gives up its claims
+	return c.reply(s, seq, dlmv1.Reason_REASON_OK)
+}
+
+// addHolderReason disables the named slots of a hold, for the reason that its holder has given. It
+// cannot fail: a slot that has no room for the reason is disabled already.
+func (c *Core) addHolderReason(h *hold, p *pool, given string) {
+	slots, why := h.occupies().Without(p.fullOfReasons()), cmp.Or(given, dlmv1.HolderReason)
+	if c.before(slotReasons) { // an operator's reason stays
+		slots, why = slots.And(p.named.queue.InService()), given
+	}
+	c.poolEvent(h.session, p.name, c.addReason(h.session, p, slots, why).text)
 }
 
 // checkNamed checks a named pool. Its lock may be nil.

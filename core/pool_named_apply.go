@@ -25,7 +25,8 @@ type inventoryEdit struct {
 // isFirst reports whether the edit gives the pool its first inventory.
 func (e *inventoryEdit) isFirst() bool { return e.before.Size() == 0 }
 
-// applyInventory replaces a pool's inventory, and then serves the queue, in the same entry.
+// applyInventory replaces a pool's inventory or merges changes into it, and then serves the queue, in the
+// same entry.
 func (c *Core) applyInventory(s *session, seq uint64, op *dlmv1.ChangePool) *dlmv1.Answer {
 	e, f := c.planEdit(op)
 	if f.Reason != dlmv1.Reason_REASON_OK {
@@ -51,8 +52,12 @@ func (c *Core) planEdit(op *dlmv1.ChangePool) (*inventoryEdit, reject.Rejection)
 	if n := c.namedOf(op.Pool); n != nil {
 		e.before = n.inventory
 	}
+	edit := e.before.Edit
+	if op.Merge {
+		edit = e.before.Merge
+	}
 	var err error
-	if e.after, err = e.before.Edit(request.WantedSlots(op)); err != nil {
+	if e.after, err = edit(request.WantedSlots(op)); err != nil {
 		return nil, reject.Invalid("%v", err)
 	}
 	e.diff = e.before.Diff(e.after)
@@ -74,7 +79,11 @@ func checkPrune(e *inventoryEdit) reject.Rejection {
 	if removed.Empty() || e.op.Prune {
 		return reject.Rejection{}
 	}
-	return reject.Invalid("the inventory lacks %s; a removal needs --prune", e.pool.slotsText(removed))
+	lack := reject.Messagef("the inventory lacks %s; a removal needs --prune", e.pool.slotsText(removed))
+	if e.isFirst() { // a slot without a name cannot stay
+		return reject.Invalid("%s", lack)
+	}
+	return reject.Invalid("%s, and --merge changes only the listed slots", lack)
 }
 
 func (c *Core) checkEditLimits(e *inventoryEdit) reject.Rejection {

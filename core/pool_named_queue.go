@@ -16,7 +16,7 @@ import (
 // demand returns what the acquire asks of a named pool. o may be nil.
 func (o *acquireOptions) demand() claims.Demand {
 	o = o.get()
-	return claims.Demand{Selector: o.selector, Below: o.permits, Weight: o.weight}
+	return claims.Demand{Selector: o.selector, Below: o.permits, Weight: o.weight, EvenDisabled: o.evenDisabled}
 }
 
 // tooFewMatches rejects an acquire for which the inventory has too few slots. Disabled slots count as
@@ -58,7 +58,7 @@ func (n *namedSlots) usable(d claims.Demand) inventory.Set {
 	if d.Exclusive() {
 		return claims.Everything()
 	}
-	return n.queue.Matches(d).And(n.queue.InService())
+	return n.queue.Usable(d)
 }
 
 // fits reports whether an acquire can be granted if the slots in the second argument are unavailable.

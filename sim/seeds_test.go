@@ -107,6 +107,8 @@ func TestNamedSlots(t *testing.T) {
 		"G1 selected by comparison", "G1 edited under an exclusive hold", "G5 restore of clean slots",
 		"G6 dirty after a change", "G6 number passes to another name", "G6 shortages", "G6 spread grants",
 		"G1 disabled after a drain", "G1 disabled by the holder in a drain", "G6 enable among several reasons",
+		"G1 disabled slot taken by name", "G1 disabled during the hold", "G3 disabling after a loss", "G6 merged inventory",
+		"G6 rights for a disabled slot",
 	} {
 		if total.Checks[check] == 0 {
 			t.Errorf("seeds %v never check %q", seeds, check)

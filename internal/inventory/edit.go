@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,6 +46,35 @@ func (v *Inventory) Edit(wanted []Slot) (*Inventory, error) {
 		size = max(size, s.Number+1)
 	}
 	return New(slots, size), nil
+}
+
+// Merge is like Edit, but keeps the slots and the attributes that the changes do not list. An empty
+// value removes an attribute. The changes must have passed Check.
+func (v *Inventory) Merge(changes []Slot) (*Inventory, error) {
+	wanted, unlisted := slices.Clone(changes), v.present
+	for i, s := range wanted {
+		var current Attributes
+		if number, known := v.Find(s.Name); known {
+			current = v.At(number).Attributes
+			unlisted.Remove(number)
+		}
+		wanted[i].Attributes = current.merged(s.Attributes)
+	}
+	for number := range unlisted.All() {
+		wanted = append(wanted, v.At(number))
+	}
+	if err := Check(wanted); err != nil {
+		return nil, errAfterMerge(err)
+	}
+	return v.Edit(wanted)
+}
+
+// errAfterMerge drops the position from an error of Check, because the caller has not listed every slot.
+func errAfterMerge(err error) error {
+	if invalid, ok := errors.AsType[*SlotError](err); ok {
+		err = invalid.Err
+	}
+	return fmt.Errorf("after the merge, %w", err)
 }
 
 // Diff lists how two inventories differ. A number that passes to another name is removed and added.

@@ -124,6 +124,16 @@ func (s Selector) Compares() bool {
 	return false
 }
 
+// NamesOneSlot reports whether a term has the form name=NAME, so that at most one slot matches.
+func (s Selector) NamesOneSlot() bool {
+	for t := range s.terms() {
+		if t.key == nameKey && t.op == equal {
+			return true
+		}
+	}
+	return false
+}
+
 // Matches reports whether a slot meets a valid selector.
 func (s Selector) Matches(slot Slot) bool {
 	for t := range s.terms() {

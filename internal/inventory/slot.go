@@ -66,6 +66,27 @@ func (a Attributes) sorted() Attributes {
 	return Attributes(strings.Clone(strings.Join(pairs, ",")))
 }
 
+// merged returns the attributes with some values replaced or added. An empty value removes its key,
+// unless it changes nothing. So merging an inventory's own attributes changes no slot.
+func (a Attributes) merged(changes Attributes) Attributes {
+	var pairs, changed []string
+	for key, value := range changes.All() {
+		if value == (Slot{Attributes: a}).Value(key) {
+			continue
+		}
+		changed = append(changed, key)
+		if value != "" {
+			pairs = append(pairs, key+"="+value)
+		}
+	}
+	for key, value := range a.All() {
+		if !slices.Contains(changed, key) {
+			pairs = append(pairs, key+"="+value)
+		}
+	}
+	return Attributes(strings.Join(pairs, ","))
+}
+
 func (s Slot) bytes() int { return len(s.Name) + len(s.Attributes) }
 
 // Value returns the value of an attribute, or the name for the key "name".

@@ -59,8 +59,12 @@ type Op struct {
 	Selector string `json:",omitempty"`
 	// RefuseNamedPool fails an exclusive acquire of a named pool.
 	RefuseNamedPool bool `json:",omitempty"`
+	// EvenDisabled takes the slot that Selector names also while it is disabled.
+	EvenDisabled bool `json:",omitempty"`
 	// Clean and Disable mark the named slots when the work has ended.
 	Clean, Disable bool `json:",omitempty"`
+	// DisableAtOnce disables the named slots at every other step.
+	DisableAtOnce bool `json:",omitempty"`
 	// Also are further locks, which are acquired together with Lock.
 	Also []string `json:",omitempty"`
 	// Reenter reuses the session's hold of Lock, if it has one, together with the hold's other users.
@@ -133,6 +137,8 @@ type Op struct {
 type PoolChange struct {
 	Inventory               []Device `json:",omitempty"`
 	Prune, NameHeld, DryRun bool     `json:",omitempty"`
+	// Merge changes only what Inventory lists.
+	Merge bool `json:",omitempty"`
 
 	Enable bool     `json:",omitempty"`
 	Slots  []uint64 `json:",omitempty"`

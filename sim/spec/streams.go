@@ -44,4 +44,5 @@ const (
 	StreamDeletions
 	StreamWaitGrace
 	StreamPoolDrains
+	StreamRepairs
 )

@@ -40,6 +40,8 @@ func requestName(r *dlmv1.Request) string {
 		return "delete"
 	case *dlmv1.Request_ChangePool:
 		return "change pool"
+	case *dlmv1.Request_DisableHeld:
+		return "disable the slots"
 	}
 	return strings.ToLower(strings.TrimPrefix(fmt.Sprintf("%T", r.GetOp()), "*dlmv1.Request_"))
 }
@@ -62,6 +64,9 @@ func describeRequest(r *dlmv1.Request) string {
 		if p.GetWhy() != "" {
 			s += fmt.Sprintf(", why %q", p.GetWhy())
 		}
+		if p.GetMerge() {
+			s += ", merge"
+		}
 		for _, slot := range p.GetInventory() {
 			s += fmt.Sprintf(", %s (%s)", slot.GetName(), slot.GetAttributes())
 		}
@@ -78,6 +83,9 @@ func describeRequest(r *dlmv1.Request) string {
 		}
 		if a.GetSelector() != "" {
 			s += " with " + a.GetSelector()
+		}
+		if a.GetEvenDisabled() {
+			s += ", even if disabled"
 		}
 		if len(a.GetAlso()) > 0 {
 			s += ", together with " + strings.Join(a.GetAlso(), ", ")
@@ -117,6 +125,8 @@ func describeRequest(r *dlmv1.Request) string {
 	case *dlmv1.Request_ReportExit:
 		s += fmt.Sprintf(" %d under %s, token %d",
 			op.ReportExit.GetStatus(), op.ReportExit.GetLock(), op.ReportExit.GetToken())
+	case *dlmv1.Request_DisableHeld:
+		s += fmt.Sprintf(" of %s, token %d, why %q", op.DisableHeld.GetLock(), op.DisableHeld.GetToken(), op.DisableHeld.GetWhy())
 	case *dlmv1.Request_SetValue:
 		s += fmt.Sprintf(" of %s, token %d", op.SetValue.GetLock(), op.SetValue.GetToken())
 	case *dlmv1.Request_Renew:

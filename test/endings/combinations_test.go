@@ -147,6 +147,7 @@ var knownNames = map[string]string{
 	"Select":          "a way",
 	"Wait":            "it has no effect after the grant",
 	"RefuseNamedPool": "it has no effect after the grant",
+	"EvenDisabled":    "it has no effect after the grant",
 	"Value":           "only lookups use it",
 	"Finished":        "an outcome", "NotStarted": "an outcome", "OutOfLease": "an outcome",
 	"OutOfHoldLimit": "an outcome", "Aborted": "an outcome",

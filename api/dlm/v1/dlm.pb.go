@@ -352,7 +352,7 @@ func (x ChangePool_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangePool_Kind.Descriptor instead.
 func (ChangePool_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type ChangePool_Removes int32
@@ -403,7 +403,7 @@ func (x ChangePool_Removes) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangePool_Removes.Descriptor instead.
 func (ChangePool_Removes) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17, 1}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18, 1}
 }
 
 type Notice_Kind int32
@@ -458,7 +458,7 @@ func (x Notice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Notice_Kind.Descriptor instead.
 func (Notice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32, 0}
 }
 
 type EndedHold_End int32
@@ -529,7 +529,7 @@ func (x EndedHold_End) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EndedHold_End.Descriptor instead.
 func (EndedHold_End) EnumDescriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44, 0}
 }
 
 // Request is one operation from a client. It is proposed, logged and applied in this form.
@@ -582,6 +582,7 @@ type Request struct {
 	//	*Request_SetRights
 	//	*Request_ReportExit
 	//	*Request_ChangePool
+	//	*Request_DisableHeld
 	Op            isRequest_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -821,6 +822,15 @@ func (x *Request) GetChangePool() *ChangePool {
 	return nil
 }
 
+func (x *Request) GetDisableHeld() *DisableHeld {
+	if x != nil {
+		if x, ok := x.Op.(*Request_DisableHeld); ok {
+			return x.DisableHeld
+		}
+	}
+	return nil
+}
+
 type isRequest_Op interface {
 	isRequest_Op()
 }
@@ -898,6 +908,10 @@ type Request_ChangePool struct {
 	ChangePool *ChangePool `protobuf:"bytes,33,opt,name=change_pool,json=changePool,proto3,oneof"`
 }
 
+type Request_DisableHeld struct {
+	DisableHeld *DisableHeld `protobuf:"bytes,34,opt,name=disable_held,json=disableHeld,proto3,oneof"`
+}
+
 func (*Request_Open) isRequest_Op() {}
 
 func (*Request_Attach) isRequest_Op() {}
@@ -933,6 +947,8 @@ func (*Request_SetRights) isRequest_Op() {}
 func (*Request_ReportExit) isRequest_Op() {}
 
 func (*Request_ChangePool) isRequest_Op() {}
+
+func (*Request_DisableHeld) isRequest_Op() {}
 
 // Open opens a session. It is idempotent while the session lives: the same key gets the same
 // answer.
@@ -1371,7 +1387,11 @@ type Acquire struct {
 	// Since Batch.version 10, a term may also be KEY>=BOUND or KEY<BOUND. These compare numbers separated
 	// by dots, part by part: 17.10 is above 17.5, and 13 equals 13.0. Any other value matches neither, and
 	// any other bound is invalid. The operator directly follows the key.
-	Selector      string `protobuf:"bytes,16,opt,name=selector,proto3" json:"selector,omitempty"`
+	Selector string `protobuf:"bytes,16,opt,name=selector,proto3" json:"selector,omitempty"`
+	// Takes the slot also while it is disabled, as for the test of a repair. The slot keeps its reasons.
+	// `selector` must have a term name=NAME. The caller needs the pools permission too, until the grant.
+	// Since Batch.version 12.
+	EvenDisabled  bool `protobuf:"varint,18,opt,name=even_disabled,json=evenDisabled,proto3" json:"even_disabled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1523,6 +1543,13 @@ func (x *Acquire) GetSelector() string {
 		return x.Selector
 	}
 	return ""
+}
+
+func (x *Acquire) GetEvenDisabled() bool {
+	if x != nil {
+		return x.EvenDisabled
+	}
+	return false
 }
 
 // Abandon is logged by the server when the call of an Acquire with `cancel_with_call` ends without
@@ -1775,6 +1802,69 @@ func (x *SetValue) GetValue() []byte {
 	return nil
 }
 
+// DisableHeld disables the named slots of a hold at once, as Ending.disable does at its end. The hold
+// continues. It needs no pools permission, but only that of the acquire. Since Batch.version 12.
+type DisableHeld struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Lock  string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
+	Token uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
+	// As in Ending. A slot that has 5 reasons gets no further one.
+	Why           string `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DisableHeld) Reset() {
+	*x = DisableHeld{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DisableHeld) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DisableHeld) ProtoMessage() {}
+
+func (x *DisableHeld) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DisableHeld.ProtoReflect.Descriptor instead.
+func (*DisableHeld) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *DisableHeld) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *DisableHeld) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *DisableHeld) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
 // ReportExit records how the command ended that ran under a hold of this session, for the lock's
 // history. The hold may have ended already. Nothing else changes. Prefer Ending.exit_status.
 type ReportExit struct {
@@ -1789,7 +1879,7 @@ type ReportExit struct {
 
 func (x *ReportExit) Reset() {
 	*x = ReportExit{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1891,7 @@ func (x *ReportExit) String() string {
 func (*ReportExit) ProtoMessage() {}
 
 func (x *ReportExit) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[11]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +1904,7 @@ func (x *ReportExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportExit.ProtoReflect.Descriptor instead.
 func (*ReportExit) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{11}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReportExit) GetLock() string {
@@ -1853,7 +1943,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +1955,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[12]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +1968,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{12}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Renew) GetLock() string {
@@ -1924,7 +2014,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2026,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[13]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2039,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{13}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Revoke) GetLock() string {
@@ -1998,7 +2088,7 @@ type RevokeSession struct {
 
 func (x *RevokeSession) Reset() {
 	*x = RevokeSession{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2010,7 +2100,7 @@ func (x *RevokeSession) String() string {
 func (*RevokeSession) ProtoMessage() {}
 
 func (x *RevokeSession) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[14]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2023,7 +2113,7 @@ func (x *RevokeSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSession.ProtoReflect.Descriptor instead.
 func (*RevokeSession) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{14}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RevokeSession) GetSession() uint64 {
@@ -2063,7 +2153,7 @@ type Append struct {
 
 func (x *Append) Reset() {
 	*x = Append{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2165,7 @@ func (x *Append) String() string {
 func (*Append) ProtoMessage() {}
 
 func (x *Append) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[15]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2178,7 @@ func (x *Append) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Append.ProtoReflect.Descriptor instead.
 func (*Append) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{15}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Append) GetFile() string {
@@ -2131,7 +2221,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2143,7 +2233,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[16]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +2246,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{16}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Delete) GetFile() string {
@@ -2183,8 +2273,9 @@ func (x *Delete) GetToken() uint64 {
 // ChangePool defines, changes or removes a pool: a semaphore whose size the cluster stores. Each change
 // is safe to repeat. It needs the pools permission.
 //
-// A slot is in service if it is below the size and not disabled. Only such slots are granted, but a
-// holder keeps a slot that goes out of service. While none is in service, all acquires of slots wait.
+// A slot is in service if it is below the size and not disabled. Only such slots are granted, except by
+// Acquire.even_disabled, but a holder keeps a slot that goes out of service. While none is in service,
+// all acquires of slots wait.
 // Otherwise one that needs more than are in service for it fails with REASON_OTHER_PERMITS, on arrival
 // or by the change, and `limit` is their number. A downgrade cannot wait, so it then fails in both cases.
 // A shared acquire without `pool` or `permits` fails with the same reason. KIND_ENABLE
@@ -2228,14 +2319,17 @@ type ChangePool struct {
 	// Lets a pool get its first names while it has holders. The inventory must number the slots as they do.
 	NameHeld bool `protobuf:"varint,10,opt,name=name_held,json=nameHeld,proto3" json:"name_held,omitempty"`
 	// Returns the same answer, but changes nothing.
-	DryRun        bool `protobuf:"varint,11,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,11,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Changes only the listed attributes of the listed slots, and adds the slots that are new. An empty
+	// value removes an attribute. It excludes `prune`. Since Batch.version 12.
+	Merge         bool `protobuf:"varint,15,opt,name=merge,proto3" json:"merge,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangePool) Reset() {
 	*x = ChangePool{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2341,7 @@ func (x *ChangePool) String() string {
 func (*ChangePool) ProtoMessage() {}
 
 func (x *ChangePool) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[17]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2354,7 @@ func (x *ChangePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePool.ProtoReflect.Descriptor instead.
 func (*ChangePool) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChangePool) GetPool() string {
@@ -2361,6 +2455,13 @@ func (x *ChangePool) GetDryRun() bool {
 	return false
 }
 
+func (x *ChangePool) GetMerge() bool {
+	if x != nil {
+		return x.Merge
+	}
+	return false
+}
+
 // SetLimits changes the cluster's limits. A zero field leaves that limit unchanged. A smaller
 // window applies only to sessions that are opened later.
 type SetLimits struct {
@@ -2372,7 +2473,7 @@ type SetLimits struct {
 
 func (x *SetLimits) Reset() {
 	*x = SetLimits{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2384,7 +2485,7 @@ func (x *SetLimits) String() string {
 func (*SetLimits) ProtoMessage() {}
 
 func (x *SetLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[18]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2397,7 +2498,7 @@ func (x *SetLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimits.ProtoReflect.Descriptor instead.
 func (*SetLimits) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetLimits) GetLimits() *Limits {
@@ -2418,7 +2519,7 @@ type SetRights struct {
 
 func (x *SetRights) Reset() {
 	*x = SetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2430,7 +2531,7 @@ func (x *SetRights) String() string {
 func (*SetRights) ProtoMessage() {}
 
 func (x *SetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[19]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2443,7 +2544,7 @@ func (x *SetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRights.ProtoReflect.Descriptor instead.
 func (*SetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{19}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetRights) GetRights() *Rights {
@@ -2468,7 +2569,7 @@ type Rights struct {
 
 func (x *Rights) Reset() {
 	*x = Rights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2480,7 +2581,7 @@ func (x *Rights) String() string {
 func (*Rights) ProtoMessage() {}
 
 func (x *Rights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[20]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2493,7 +2594,7 @@ func (x *Rights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rights.ProtoReflect.Descriptor instead.
 func (*Rights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{20}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Rights) GetVersion() uint64 {
@@ -2540,7 +2641,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2653,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[21]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2666,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{21}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Limits) GetSessions() uint64 {
@@ -2724,7 +2825,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2736,7 +2837,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[22]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2749,7 +2850,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{22}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Batch) GetVersion() uint64 {
@@ -2823,7 +2924,7 @@ type Members struct {
 
 func (x *Members) Reset() {
 	*x = Members{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +2936,7 @@ func (x *Members) String() string {
 func (*Members) ProtoMessage() {}
 
 func (x *Members) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[23]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +2949,7 @@ func (x *Members) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Members.ProtoReflect.Descriptor instead.
 func (*Members) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{23}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Members) GetMembers() []*Member {
@@ -2890,7 +2991,7 @@ type Former struct {
 
 func (x *Former) Reset() {
 	*x = Former{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2902,7 +3003,7 @@ func (x *Former) String() string {
 func (*Former) ProtoMessage() {}
 
 func (x *Former) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[24]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2915,7 +3016,7 @@ func (x *Former) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Former.ProtoReflect.Descriptor instead.
 func (*Former) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{24}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Former) GetClusterId() []byte {
@@ -2964,7 +3065,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2976,7 +3077,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[25]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2989,7 +3090,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{25}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Member) GetId() uint64 {
@@ -3077,7 +3178,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3089,7 +3190,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[26]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3102,7 +3203,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{26}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Answer) GetSession() uint64 {
@@ -3276,7 +3377,7 @@ type SlotRange struct {
 
 func (x *SlotRange) Reset() {
 	*x = SlotRange{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3288,7 +3389,7 @@ func (x *SlotRange) String() string {
 func (*SlotRange) ProtoMessage() {}
 
 func (x *SlotRange) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[27]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3301,7 +3402,7 @@ func (x *SlotRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotRange.ProtoReflect.Descriptor instead.
 func (*SlotRange) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{27}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SlotRange) GetFirst() uint64 {
@@ -3340,7 +3441,7 @@ type NamedSlot struct {
 
 func (x *NamedSlot) Reset() {
 	*x = NamedSlot{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3352,7 +3453,7 @@ func (x *NamedSlot) String() string {
 func (*NamedSlot) ProtoMessage() {}
 
 func (x *NamedSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[28]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3365,7 +3466,7 @@ func (x *NamedSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedSlot.ProtoReflect.Descriptor instead.
 func (*NamedSlot) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{28}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *NamedSlot) GetName() string {
@@ -3408,7 +3509,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3420,7 +3521,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[29]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3433,7 +3534,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{29}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Hold) GetLock() string {
@@ -3498,7 +3599,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3510,7 +3611,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[30]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3523,7 +3624,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{30}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Loss) GetLock() string {
@@ -3572,7 +3673,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3584,7 +3685,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[31]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3597,7 +3698,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{31}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Notice) GetKind() Notice_Kind {
@@ -3683,7 +3784,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3695,7 +3796,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[32]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3708,7 +3809,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{32}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Read) GetId() uint64 {
@@ -3960,7 +4061,7 @@ type GetLock struct {
 
 func (x *GetLock) Reset() {
 	*x = GetLock{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3972,7 +4073,7 @@ func (x *GetLock) String() string {
 func (*GetLock) ProtoMessage() {}
 
 func (x *GetLock) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[33]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3985,7 +4086,7 @@ func (x *GetLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLock.ProtoReflect.Descriptor instead.
 func (*GetLock) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{33}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetLock) GetLock() string {
@@ -4040,7 +4141,7 @@ type ListLocks struct {
 
 func (x *ListLocks) Reset() {
 	*x = ListLocks{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4052,7 +4153,7 @@ func (x *ListLocks) String() string {
 func (*ListLocks) ProtoMessage() {}
 
 func (x *ListLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[34]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4065,7 +4166,7 @@ func (x *ListLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocks.ProtoReflect.Descriptor instead.
 func (*ListLocks) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{34}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListLocks) GetPrefix() string {
@@ -4118,7 +4219,7 @@ type WatchLocks struct {
 
 func (x *WatchLocks) Reset() {
 	*x = WatchLocks{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4130,7 +4231,7 @@ func (x *WatchLocks) String() string {
 func (*WatchLocks) ProtoMessage() {}
 
 func (x *WatchLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[35]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4143,7 +4244,7 @@ func (x *WatchLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLocks.ProtoReflect.Descriptor instead.
 func (*WatchLocks) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{35}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WatchLocks) GetPrefix() string {
@@ -4187,7 +4288,7 @@ type ListSessions struct {
 
 func (x *ListSessions) Reset() {
 	*x = ListSessions{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4199,7 +4300,7 @@ func (x *ListSessions) String() string {
 func (*ListSessions) ProtoMessage() {}
 
 func (x *ListSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[36]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4212,7 +4313,7 @@ func (x *ListSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessions.ProtoReflect.Descriptor instead.
 func (*ListSessions) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{36}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListSessions) GetAfter() uint64 {
@@ -4242,7 +4343,7 @@ type CheckToken struct {
 
 func (x *CheckToken) Reset() {
 	*x = CheckToken{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4254,7 +4355,7 @@ func (x *CheckToken) String() string {
 func (*CheckToken) ProtoMessage() {}
 
 func (x *CheckToken) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[37]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4267,7 +4368,7 @@ func (x *CheckToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckToken.ProtoReflect.Descriptor instead.
 func (*CheckToken) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{37}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CheckToken) GetLock() string {
@@ -4298,7 +4399,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4310,7 +4411,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[38]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4323,7 +4424,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{38}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListFiles) GetPrefix() string {
@@ -4363,7 +4464,7 @@ type ReadFile struct {
 
 func (x *ReadFile) Reset() {
 	*x = ReadFile{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4375,7 +4476,7 @@ func (x *ReadFile) String() string {
 func (*ReadFile) ProtoMessage() {}
 
 func (x *ReadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[39]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4388,7 +4489,7 @@ func (x *ReadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFile.ProtoReflect.Descriptor instead.
 func (*ReadFile) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{39}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReadFile) GetFile() string {
@@ -4420,7 +4521,7 @@ type GetStatus struct {
 
 func (x *GetStatus) Reset() {
 	*x = GetStatus{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4432,7 +4533,7 @@ func (x *GetStatus) String() string {
 func (*GetStatus) ProtoMessage() {}
 
 func (x *GetStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[40]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4445,7 +4546,7 @@ func (x *GetStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatus.ProtoReflect.Descriptor instead.
 func (*GetStatus) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{40}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41}
 }
 
 // ListHolds lists a session's holds, except revoked ones. The list is empty if no such session is
@@ -4472,7 +4573,7 @@ type ListHolds struct {
 
 func (x *ListHolds) Reset() {
 	*x = ListHolds{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4585,7 @@ func (x *ListHolds) String() string {
 func (*ListHolds) ProtoMessage() {}
 
 func (x *ListHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[41]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4598,7 @@ func (x *ListHolds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHolds.ProtoReflect.Descriptor instead.
 func (*ListHolds) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{41}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListHolds) GetSession() uint64 {
@@ -4548,7 +4649,7 @@ type ListHistory struct {
 
 func (x *ListHistory) Reset() {
 	*x = ListHistory{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4560,7 +4661,7 @@ func (x *ListHistory) String() string {
 func (*ListHistory) ProtoMessage() {}
 
 func (x *ListHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[42]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4573,7 +4674,7 @@ func (x *ListHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHistory.ProtoReflect.Descriptor instead.
 func (*ListHistory) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{42}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListHistory) GetPrefix() string {
@@ -4665,7 +4766,7 @@ type EndedHold struct {
 
 func (x *EndedHold) Reset() {
 	*x = EndedHold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4677,7 +4778,7 @@ func (x *EndedHold) String() string {
 func (*EndedHold) ProtoMessage() {}
 
 func (x *EndedHold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[43]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4690,7 +4791,7 @@ func (x *EndedHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedHold.ProtoReflect.Descriptor instead.
 func (*EndedHold) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{43}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *EndedHold) GetNumber() uint64 {
@@ -4856,7 +4957,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4868,7 +4969,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[44]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4881,7 +4982,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Browse) GetView() isBrowse_View {
@@ -5026,7 +5127,7 @@ type BrowseAnswer struct {
 
 func (x *BrowseAnswer) Reset() {
 	*x = BrowseAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5038,7 +5139,7 @@ func (x *BrowseAnswer) String() string {
 func (*BrowseAnswer) ProtoMessage() {}
 
 func (x *BrowseAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[45]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5051,7 +5152,7 @@ func (x *BrowseAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrowseAnswer.ProtoReflect.Descriptor instead.
 func (*BrowseAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *BrowseAnswer) GetPartial() bool {
@@ -5189,7 +5290,7 @@ type SessionLock struct {
 
 func (x *SessionLock) Reset() {
 	*x = SessionLock{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5201,7 +5302,7 @@ func (x *SessionLock) String() string {
 func (*SessionLock) ProtoMessage() {}
 
 func (x *SessionLock) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[46]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5214,7 +5315,7 @@ func (x *SessionLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLock.ProtoReflect.Descriptor instead.
 func (*SessionLock) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{46}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SessionLock) GetLock() *LockInfo {
@@ -5271,7 +5372,7 @@ type ListPools struct {
 
 func (x *ListPools) Reset() {
 	*x = ListPools{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5283,7 +5384,7 @@ func (x *ListPools) String() string {
 func (*ListPools) ProtoMessage() {}
 
 func (x *ListPools) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5296,7 +5397,7 @@ func (x *ListPools) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPools.ProtoReflect.Descriptor instead.
 func (*ListPools) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListPools) GetPrefix() string {
@@ -5370,7 +5471,7 @@ type PoolInfo struct {
 
 func (x *PoolInfo) Reset() {
 	*x = PoolInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5382,7 +5483,7 @@ func (x *PoolInfo) String() string {
 func (*PoolInfo) ProtoMessage() {}
 
 func (x *PoolInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5395,7 +5496,7 @@ func (x *PoolInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolInfo.ProtoReflect.Descriptor instead.
 func (*PoolInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PoolInfo) GetPool() string {
@@ -5558,7 +5659,7 @@ type Shortage struct {
 
 func (x *Shortage) Reset() {
 	*x = Shortage{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5570,7 +5671,7 @@ func (x *Shortage) String() string {
 func (*Shortage) ProtoMessage() {}
 
 func (x *Shortage) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5583,7 +5684,7 @@ func (x *Shortage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shortage.ProtoReflect.Descriptor instead.
 func (*Shortage) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Shortage) GetSelector() string {
@@ -5666,7 +5767,7 @@ type DisabledSlot struct {
 
 func (x *DisabledSlot) Reset() {
 	*x = DisabledSlot{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5678,7 +5779,7 @@ func (x *DisabledSlot) String() string {
 func (*DisabledSlot) ProtoMessage() {}
 
 func (x *DisabledSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5691,7 +5792,7 @@ func (x *DisabledSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisabledSlot.ProtoReflect.Descriptor instead.
 func (*DisabledSlot) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DisabledSlot) GetSlot() uint64 {
@@ -5752,7 +5853,7 @@ type SlotReason struct {
 
 func (x *SlotReason) Reset() {
 	*x = SlotReason{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5764,7 +5865,7 @@ func (x *SlotReason) String() string {
 func (*SlotReason) ProtoMessage() {}
 
 func (x *SlotReason) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5777,7 +5878,7 @@ func (x *SlotReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotReason.ProtoReflect.Descriptor instead.
 func (*SlotReason) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SlotReason) GetWhy() string {
@@ -5819,7 +5920,7 @@ type ListMembers struct {
 
 func (x *ListMembers) Reset() {
 	*x = ListMembers{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5831,7 +5932,7 @@ func (x *ListMembers) String() string {
 func (*ListMembers) ProtoMessage() {}
 
 func (x *ListMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5844,7 +5945,7 @@ func (x *ListMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembers.ProtoReflect.Descriptor instead.
 func (*ListMembers) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
 }
 
 // GetRights reads the permissions, or checks one permission if `verb` is set.
@@ -5865,7 +5966,7 @@ type GetRights struct {
 
 func (x *GetRights) Reset() {
 	*x = GetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5877,7 +5978,7 @@ func (x *GetRights) String() string {
 func (*GetRights) ProtoMessage() {}
 
 func (x *GetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5890,7 +5991,7 @@ func (x *GetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRights.ProtoReflect.Descriptor instead.
 func (*GetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GetRights) GetWho() string {
@@ -5962,7 +6063,7 @@ type ReadAnswer struct {
 
 func (x *ReadAnswer) Reset() {
 	*x = ReadAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5974,7 +6075,7 @@ func (x *ReadAnswer) String() string {
 func (*ReadAnswer) ProtoMessage() {}
 
 func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5987,7 +6088,7 @@ func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAnswer.ProtoReflect.Descriptor instead.
 func (*ReadAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ReadAnswer) GetId() uint64 {
@@ -6216,7 +6317,7 @@ type LockInfo struct {
 
 func (x *LockInfo) Reset() {
 	*x = LockInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6228,7 +6329,7 @@ func (x *LockInfo) String() string {
 func (*LockInfo) ProtoMessage() {}
 
 func (x *LockInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6241,7 +6342,7 @@ func (x *LockInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockInfo.ProtoReflect.Descriptor instead.
 func (*LockInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LockInfo) GetLock() string {
@@ -6360,7 +6461,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6372,7 +6473,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6385,7 +6486,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -6528,8 +6629,9 @@ type Waiter struct {
 	// In a pool: the waiter can get only slots below this number. 0 means any.
 	SlotsBelow uint64 `protobuf:"varint,12,opt,name=slots_below,json=slotsBelow,proto3" json:"slots_below,omitempty"`
 	Selector   string `protobuf:"bytes,13,opt,name=selector,proto3" json:"selector,omitempty"`
-	// For a shared waiter of a named pool: the slots in service that it matches. Slot n is bit n % 8 of
-	// byte n / 8. It claims them if they are at least `weight`.
+	// For a shared waiter of a named pool: the slots in service that it matches, or with
+	// Acquire.even_disabled its one match. Slot n is bit n % 8 of byte n / 8. It claims them if they are at
+	// least `weight`.
 	Matches       []byte `protobuf:"bytes,14,opt,name=matches,proto3" json:"matches,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6537,7 +6639,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6549,7 +6651,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6562,7 +6664,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -6681,7 +6783,7 @@ type WaitExplanation struct {
 
 func (x *WaitExplanation) Reset() {
 	*x = WaitExplanation{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6693,7 +6795,7 @@ func (x *WaitExplanation) String() string {
 func (*WaitExplanation) ProtoMessage() {}
 
 func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6706,7 +6808,7 @@ func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExplanation.ProtoReflect.Descriptor instead.
 func (*WaitExplanation) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *WaitExplanation) GetObstacles() []*Obstacle {
@@ -6769,7 +6871,7 @@ type Obstacle struct {
 
 func (x *Obstacle) Reset() {
 	*x = Obstacle{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6781,7 +6883,7 @@ func (x *Obstacle) String() string {
 func (*Obstacle) ProtoMessage() {}
 
 func (x *Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6794,7 +6896,7 @@ func (x *Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Obstacle.ProtoReflect.Descriptor instead.
 func (*Obstacle) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Obstacle) GetLock() string {
@@ -6892,7 +6994,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6904,7 +7006,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6917,7 +7019,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SessionInfo) GetSession() uint64 {
@@ -7006,7 +7108,7 @@ type FileInfo struct {
 
 func (x *FileInfo) Reset() {
 	*x = FileInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7018,7 +7120,7 @@ func (x *FileInfo) String() string {
 func (*FileInfo) ProtoMessage() {}
 
 func (x *FileInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7031,7 +7133,7 @@ func (x *FileInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileInfo.ProtoReflect.Descriptor instead.
 func (*FileInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FileInfo) GetFile() string {
@@ -7125,7 +7227,7 @@ type MemberInfo struct {
 
 func (x *MemberInfo) Reset() {
 	*x = MemberInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7137,7 +7239,7 @@ func (x *MemberInfo) String() string {
 func (*MemberInfo) ProtoMessage() {}
 
 func (x *MemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7150,7 +7252,7 @@ func (x *MemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberInfo.ProtoReflect.Descriptor instead.
 func (*MemberInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *MemberInfo) GetMember() *Member {
@@ -7319,7 +7421,7 @@ type DownloadProgress struct {
 
 func (x *DownloadProgress) Reset() {
 	*x = DownloadProgress{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7331,7 +7433,7 @@ func (x *DownloadProgress) String() string {
 func (*DownloadProgress) ProtoMessage() {}
 
 func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7344,7 +7446,7 @@ func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadProgress.ProtoReflect.Descriptor instead.
 func (*DownloadProgress) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DownloadProgress) GetReceivedBytes() uint64 {
@@ -7386,7 +7488,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7398,7 +7500,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7411,7 +7513,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Status) GetClusterId() []byte {
@@ -7523,7 +7625,7 @@ type ClientFrame struct {
 
 func (x *ClientFrame) Reset() {
 	*x = ClientFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7535,7 +7637,7 @@ func (x *ClientFrame) String() string {
 func (*ClientFrame) ProtoMessage() {}
 
 func (x *ClientFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7548,7 +7650,7 @@ func (x *ClientFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientFrame.ProtoReflect.Descriptor instead.
 func (*ClientFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ClientFrame) GetRequests() []*Request {
@@ -7579,7 +7681,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7591,7 +7693,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7604,7 +7706,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ServerFrame) GetHello() *Hello {
@@ -7674,7 +7776,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7686,7 +7788,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7699,7 +7801,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Hello) GetClusterId() []byte {
@@ -7800,7 +7902,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7812,7 +7914,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7825,7 +7927,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *BackupRequest) GetConfirmationKey() uint64 {
@@ -7854,7 +7956,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7866,7 +7968,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7879,7 +7981,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -7914,7 +8016,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7926,7 +8028,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7939,7 +8041,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -8003,7 +8105,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8015,7 +8117,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8028,7 +8130,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -8057,7 +8159,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8069,7 +8171,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8082,7 +8184,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -8108,7 +8210,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8120,7 +8222,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8133,7 +8235,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -8158,7 +8260,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8170,7 +8272,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8183,7 +8285,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{74}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -8210,7 +8312,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8222,7 +8324,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8235,7 +8337,7 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{75}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
@@ -8255,7 +8357,7 @@ type Close_Hold struct {
 
 func (x *Close_Hold) Reset() {
 	*x = Close_Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8267,7 +8369,7 @@ func (x *Close_Hold) String() string {
 func (*Close_Hold) ProtoMessage() {}
 
 func (x *Close_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8312,7 +8414,7 @@ type ChangePool_Slot struct {
 
 func (x *ChangePool_Slot) Reset() {
 	*x = ChangePool_Slot{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8324,7 +8426,7 @@ func (x *ChangePool_Slot) String() string {
 func (*ChangePool_Slot) ProtoMessage() {}
 
 func (x *ChangePool_Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8337,7 +8439,7 @@ func (x *ChangePool_Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePool_Slot.ProtoReflect.Descriptor instead.
 func (*ChangePool_Slot) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{17, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *ChangePool_Slot) GetName() string {
@@ -8374,7 +8476,7 @@ type Browse_Ranking struct {
 
 func (x *Browse_Ranking) Reset() {
 	*x = Browse_Ranking{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8386,7 +8488,7 @@ func (x *Browse_Ranking) String() string {
 func (*Browse_Ranking) ProtoMessage() {}
 
 func (x *Browse_Ranking) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8399,7 +8501,7 @@ func (x *Browse_Ranking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse_Ranking.ProtoReflect.Descriptor instead.
 func (*Browse_Ranking) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44, 0}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{45, 0}
 }
 
 func (x *Browse_Ranking) GetPrefix() string {
@@ -8427,7 +8529,7 @@ var File_dlm_v1_dlm_proto protoreflect.FileDescriptor
 
 const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\n" +
-	"\x10dlm/v1/dlm.proto\x12\x06dlm.v1\"\xdf\a\n" +
+	"\x10dlm/v1/dlm.proto\x12\x06dlm.v1\"\x99\b\n" +
 	"\aRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\x04R\binstance\x12\x1a\n" +
@@ -8456,7 +8558,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vreport_exit\x18  \x01(\v2\x12.dlm.v1.ReportExitH\x00R\n" +
 	"reportExit\x125\n" +
 	"\vchange_pool\x18! \x01(\v2\x12.dlm.v1.ChangePoolH\x00R\n" +
-	"changePoolB\x04\n" +
+	"changePool\x128\n" +
+	"\fdisable_held\x18\" \x01(\v2\x13.dlm.v1.DisableHeldH\x00R\vdisableHeldB\x04\n" +
 	"\x02op\"K\n" +
 	"\x04Open\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
@@ -8487,7 +8590,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"KIND_LEASE\x10\x01\x12\x13\n" +
 	"\x0fKIND_HOLD_LIMIT\x10\x02\x12\x10\n" +
 	"\fKIND_ABORTED\x10\x03B\x0e\n" +
-	"\f_exit_status\"\xa3\x04\n" +
+	"\f_exit_status\"\xc8\x04\n" +
 	"\aAcquire\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12 \n" +
 	"\x04mode\x18\x02 \x01(\x0e2\f.dlm.v1.ModeR\x04mode\x12\"\n" +
@@ -8508,7 +8611,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x0emin_hold_nanos\x18\x0e \x01(\x04R\fminHoldNanos\x12\x12\n" +
 	"\x04pool\x18\x0f \x01(\bR\x04pool\x12*\n" +
 	"\x11refuse_named_pool\x18\x11 \x01(\bR\x0frefuseNamedPool\x12\x1a\n" +
-	"\bselector\x18\x10 \x01(\tR\bselectorB\r\n" +
+	"\bselector\x18\x10 \x01(\tR\bselector\x12#\n" +
+	"\reven_disabled\x18\x12 \x01(\bR\fevenDisabledB\r\n" +
 	"\v_wait_nanos\"M\n" +
 	"\aAbandon\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x1a\n" +
@@ -8524,7 +8628,11 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\bSetValue\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\fR\x05value\"N\n" +
+	"\x05value\x18\x03 \x01(\fR\x05value\"I\n" +
+	"\vDisableHeld\x12\x12\n" +
+	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x10\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\"N\n" +
 	"\n" +
 	"ReportExit\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x14\n" +
@@ -8551,7 +8659,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06Delete\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x04R\x05token\"\xbf\x05\n" +
+	"\x05token\x18\x03 \x01(\x04R\x05token\"\xd5\x05\n" +
 	"\n" +
 	"ChangePool\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12+\n" +
@@ -8569,7 +8677,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x05prune\x18\t \x01(\bR\x05prune\x12\x1b\n" +
 	"\tname_held\x18\n" +
 	" \x01(\bR\bnameHeld\x12\x17\n" +
-	"\adry_run\x18\v \x01(\bR\x06dryRun\x1ab\n" +
+	"\adry_run\x18\v \x01(\bR\x06dryRun\x12\x14\n" +
+	"\x05merge\x18\x0f \x01(\bR\x05merge\x1ab\n" +
 	"\x04Slot\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +
@@ -9191,7 +9300,7 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 }
 
 var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
@@ -9211,74 +9320,75 @@ var file_dlm_v1_dlm_proto_goTypes = []any{
 	(*Cancel)(nil),               // 15: dlm.v1.Cancel
 	(*Release)(nil),              // 16: dlm.v1.Release
 	(*SetValue)(nil),             // 17: dlm.v1.SetValue
-	(*ReportExit)(nil),           // 18: dlm.v1.ReportExit
-	(*Renew)(nil),                // 19: dlm.v1.Renew
-	(*Revoke)(nil),               // 20: dlm.v1.Revoke
-	(*RevokeSession)(nil),        // 21: dlm.v1.RevokeSession
-	(*Append)(nil),               // 22: dlm.v1.Append
-	(*Delete)(nil),               // 23: dlm.v1.Delete
-	(*ChangePool)(nil),           // 24: dlm.v1.ChangePool
-	(*SetLimits)(nil),            // 25: dlm.v1.SetLimits
-	(*SetRights)(nil),            // 26: dlm.v1.SetRights
-	(*Rights)(nil),               // 27: dlm.v1.Rights
-	(*Limits)(nil),               // 28: dlm.v1.Limits
-	(*Batch)(nil),                // 29: dlm.v1.Batch
-	(*Members)(nil),              // 30: dlm.v1.Members
-	(*Former)(nil),               // 31: dlm.v1.Former
-	(*Member)(nil),               // 32: dlm.v1.Member
-	(*Answer)(nil),               // 33: dlm.v1.Answer
-	(*SlotRange)(nil),            // 34: dlm.v1.SlotRange
-	(*NamedSlot)(nil),            // 35: dlm.v1.NamedSlot
-	(*Hold)(nil),                 // 36: dlm.v1.Hold
-	(*Loss)(nil),                 // 37: dlm.v1.Loss
-	(*Notice)(nil),               // 38: dlm.v1.Notice
-	(*Read)(nil),                 // 39: dlm.v1.Read
-	(*GetLock)(nil),              // 40: dlm.v1.GetLock
-	(*ListLocks)(nil),            // 41: dlm.v1.ListLocks
-	(*WatchLocks)(nil),           // 42: dlm.v1.WatchLocks
-	(*ListSessions)(nil),         // 43: dlm.v1.ListSessions
-	(*CheckToken)(nil),           // 44: dlm.v1.CheckToken
-	(*ListFiles)(nil),            // 45: dlm.v1.ListFiles
-	(*ReadFile)(nil),             // 46: dlm.v1.ReadFile
-	(*GetStatus)(nil),            // 47: dlm.v1.GetStatus
-	(*ListHolds)(nil),            // 48: dlm.v1.ListHolds
-	(*ListHistory)(nil),          // 49: dlm.v1.ListHistory
-	(*EndedHold)(nil),            // 50: dlm.v1.EndedHold
-	(*Browse)(nil),               // 51: dlm.v1.Browse
-	(*BrowseAnswer)(nil),         // 52: dlm.v1.BrowseAnswer
-	(*SessionLock)(nil),          // 53: dlm.v1.SessionLock
-	(*ListPools)(nil),            // 54: dlm.v1.ListPools
-	(*PoolInfo)(nil),             // 55: dlm.v1.PoolInfo
-	(*Shortage)(nil),             // 56: dlm.v1.Shortage
-	(*DisabledSlot)(nil),         // 57: dlm.v1.DisabledSlot
-	(*SlotReason)(nil),           // 58: dlm.v1.SlotReason
-	(*ListMembers)(nil),          // 59: dlm.v1.ListMembers
-	(*GetRights)(nil),            // 60: dlm.v1.GetRights
-	(*ReadAnswer)(nil),           // 61: dlm.v1.ReadAnswer
-	(*LockInfo)(nil),             // 62: dlm.v1.LockInfo
-	(*Holder)(nil),               // 63: dlm.v1.Holder
-	(*Waiter)(nil),               // 64: dlm.v1.Waiter
-	(*WaitExplanation)(nil),      // 65: dlm.v1.WaitExplanation
-	(*Obstacle)(nil),             // 66: dlm.v1.Obstacle
-	(*SessionInfo)(nil),          // 67: dlm.v1.SessionInfo
-	(*FileInfo)(nil),             // 68: dlm.v1.FileInfo
-	(*MemberInfo)(nil),           // 69: dlm.v1.MemberInfo
-	(*DownloadProgress)(nil),     // 70: dlm.v1.DownloadProgress
-	(*Status)(nil),               // 71: dlm.v1.Status
-	(*ClientFrame)(nil),          // 72: dlm.v1.ClientFrame
-	(*ServerFrame)(nil),          // 73: dlm.v1.ServerFrame
-	(*Hello)(nil),                // 74: dlm.v1.Hello
-	(*BackupRequest)(nil),        // 75: dlm.v1.BackupRequest
-	(*BackupPart)(nil),           // 76: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 77: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 78: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 79: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 80: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 81: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 82: dlm.v1.FoundAnswer
-	(*Close_Hold)(nil),           // 83: dlm.v1.Close.Hold
-	(*ChangePool_Slot)(nil),      // 84: dlm.v1.ChangePool.Slot
-	(*Browse_Ranking)(nil),       // 85: dlm.v1.Browse.Ranking
+	(*DisableHeld)(nil),          // 18: dlm.v1.DisableHeld
+	(*ReportExit)(nil),           // 19: dlm.v1.ReportExit
+	(*Renew)(nil),                // 20: dlm.v1.Renew
+	(*Revoke)(nil),               // 21: dlm.v1.Revoke
+	(*RevokeSession)(nil),        // 22: dlm.v1.RevokeSession
+	(*Append)(nil),               // 23: dlm.v1.Append
+	(*Delete)(nil),               // 24: dlm.v1.Delete
+	(*ChangePool)(nil),           // 25: dlm.v1.ChangePool
+	(*SetLimits)(nil),            // 26: dlm.v1.SetLimits
+	(*SetRights)(nil),            // 27: dlm.v1.SetRights
+	(*Rights)(nil),               // 28: dlm.v1.Rights
+	(*Limits)(nil),               // 29: dlm.v1.Limits
+	(*Batch)(nil),                // 30: dlm.v1.Batch
+	(*Members)(nil),              // 31: dlm.v1.Members
+	(*Former)(nil),               // 32: dlm.v1.Former
+	(*Member)(nil),               // 33: dlm.v1.Member
+	(*Answer)(nil),               // 34: dlm.v1.Answer
+	(*SlotRange)(nil),            // 35: dlm.v1.SlotRange
+	(*NamedSlot)(nil),            // 36: dlm.v1.NamedSlot
+	(*Hold)(nil),                 // 37: dlm.v1.Hold
+	(*Loss)(nil),                 // 38: dlm.v1.Loss
+	(*Notice)(nil),               // 39: dlm.v1.Notice
+	(*Read)(nil),                 // 40: dlm.v1.Read
+	(*GetLock)(nil),              // 41: dlm.v1.GetLock
+	(*ListLocks)(nil),            // 42: dlm.v1.ListLocks
+	(*WatchLocks)(nil),           // 43: dlm.v1.WatchLocks
+	(*ListSessions)(nil),         // 44: dlm.v1.ListSessions
+	(*CheckToken)(nil),           // 45: dlm.v1.CheckToken
+	(*ListFiles)(nil),            // 46: dlm.v1.ListFiles
+	(*ReadFile)(nil),             // 47: dlm.v1.ReadFile
+	(*GetStatus)(nil),            // 48: dlm.v1.GetStatus
+	(*ListHolds)(nil),            // 49: dlm.v1.ListHolds
+	(*ListHistory)(nil),          // 50: dlm.v1.ListHistory
+	(*EndedHold)(nil),            // 51: dlm.v1.EndedHold
+	(*Browse)(nil),               // 52: dlm.v1.Browse
+	(*BrowseAnswer)(nil),         // 53: dlm.v1.BrowseAnswer
+	(*SessionLock)(nil),          // 54: dlm.v1.SessionLock
+	(*ListPools)(nil),            // 55: dlm.v1.ListPools
+	(*PoolInfo)(nil),             // 56: dlm.v1.PoolInfo
+	(*Shortage)(nil),             // 57: dlm.v1.Shortage
+	(*DisabledSlot)(nil),         // 58: dlm.v1.DisabledSlot
+	(*SlotReason)(nil),           // 59: dlm.v1.SlotReason
+	(*ListMembers)(nil),          // 60: dlm.v1.ListMembers
+	(*GetRights)(nil),            // 61: dlm.v1.GetRights
+	(*ReadAnswer)(nil),           // 62: dlm.v1.ReadAnswer
+	(*LockInfo)(nil),             // 63: dlm.v1.LockInfo
+	(*Holder)(nil),               // 64: dlm.v1.Holder
+	(*Waiter)(nil),               // 65: dlm.v1.Waiter
+	(*WaitExplanation)(nil),      // 66: dlm.v1.WaitExplanation
+	(*Obstacle)(nil),             // 67: dlm.v1.Obstacle
+	(*SessionInfo)(nil),          // 68: dlm.v1.SessionInfo
+	(*FileInfo)(nil),             // 69: dlm.v1.FileInfo
+	(*MemberInfo)(nil),           // 70: dlm.v1.MemberInfo
+	(*DownloadProgress)(nil),     // 71: dlm.v1.DownloadProgress
+	(*Status)(nil),               // 72: dlm.v1.Status
+	(*ClientFrame)(nil),          // 73: dlm.v1.ClientFrame
+	(*ServerFrame)(nil),          // 74: dlm.v1.ServerFrame
+	(*Hello)(nil),                // 75: dlm.v1.Hello
+	(*BackupRequest)(nil),        // 76: dlm.v1.BackupRequest
+	(*BackupPart)(nil),           // 77: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 78: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 79: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 80: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 81: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 82: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 83: dlm.v1.FoundAnswer
+	(*Close_Hold)(nil),           // 84: dlm.v1.Close.Hold
+	(*ChangePool_Slot)(nil),      // 85: dlm.v1.ChangePool.Slot
+	(*Browse_Ranking)(nil),       // 86: dlm.v1.Browse.Ranking
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	8,   // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
@@ -9288,123 +9398,124 @@ var file_dlm_v1_dlm_proto_depIdxs = []int32{
 	13,  // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
 	15,  // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
 	16,  // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
-	19,  // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
-	20,  // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
-	21,  // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
-	22,  // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
-	23,  // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
-	25,  // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
+	20,  // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
+	21,  // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
+	22,  // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
+	23,  // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
+	24,  // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
+	26,  // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
 	14,  // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
 	17,  // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
-	26,  // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
-	18,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
-	24,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
-	12,  // 18: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
-	83,  // 19: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
-	2,   // 20: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
-	0,   // 21: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
-	12,  // 22: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
-	3,   // 23: dlm.v1.ChangePool.kind:type_name -> dlm.v1.ChangePool.Kind
-	4,   // 24: dlm.v1.ChangePool.removes:type_name -> dlm.v1.ChangePool.Removes
-	84,  // 25: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
-	28,  // 26: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
-	27,  // 27: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
-	7,   // 28: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
-	30,  // 29: dlm.v1.Batch.members:type_name -> dlm.v1.Members
-	32,  // 30: dlm.v1.Members.members:type_name -> dlm.v1.Member
-	31,  // 31: dlm.v1.Members.former:type_name -> dlm.v1.Former
-	32,  // 32: dlm.v1.Former.members:type_name -> dlm.v1.Member
-	1,   // 33: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
-	1,   // 34: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
-	36,  // 35: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
-	37,  // 36: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
-	34,  // 37: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
-	35,  // 38: dlm.v1.SlotRange.named:type_name -> dlm.v1.NamedSlot
-	0,   // 39: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
-	34,  // 40: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
-	1,   // 41: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
-	5,   // 42: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
-	1,   // 43: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
-	40,  // 44: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
-	41,  // 45: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
-	43,  // 46: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
-	44,  // 47: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
-	45,  // 48: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
-	46,  // 49: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
-	47,  // 50: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
-	48,  // 51: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
-	59,  // 52: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
-	42,  // 53: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
-	60,  // 54: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
-	49,  // 55: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
-	54,  // 56: dlm.v1.Read.list_pools:type_name -> dlm.v1.ListPools
-	51,  // 57: dlm.v1.Read.browse:type_name -> dlm.v1.Browse
-	63,  // 58: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
-	64,  // 59: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
-	36,  // 60: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
-	0,   // 61: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
-	6,   // 62: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
-	34,  // 63: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
-	41,  // 64: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
-	43,  // 65: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
-	49,  // 66: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
-	85,  // 67: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
-	53,  // 68: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
-	62,  // 69: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
-	53,  // 70: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
-	55,  // 71: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
-	55,  // 72: dlm.v1.BrowseAnswer.with_disabled:type_name -> dlm.v1.PoolInfo
-	62,  // 73: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
-	63,  // 74: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
-	64,  // 75: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
-	65,  // 76: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
-	34,  // 77: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
-	57,  // 78: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
-	34,  // 79: dlm.v1.PoolInfo.vacant:type_name -> dlm.v1.SlotRange
-	34,  // 80: dlm.v1.PoolInfo.inventory:type_name -> dlm.v1.SlotRange
-	56,  // 81: dlm.v1.PoolInfo.shortages:type_name -> dlm.v1.Shortage
-	58,  // 82: dlm.v1.DisabledSlot.reasons:type_name -> dlm.v1.SlotReason
-	1,   // 83: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	62,  // 84: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	62,  // 85: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	67,  // 86: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	68,  // 87: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	71,  // 88: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	36,  // 89: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	69,  // 90: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	27,  // 91: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	37,  // 92: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	50,  // 93: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	55,  // 94: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
-	52,  // 95: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
-	63,  // 96: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	64,  // 97: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	55,  // 98: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
-	65,  // 99: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
-	0,   // 100: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	34,  // 101: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,   // 102: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	66,  // 103: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
-	64,  // 104: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
-	63,  // 105: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
-	56,  // 106: dlm.v1.Obstacle.shortage:type_name -> dlm.v1.Shortage
-	32,  // 107: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	70,  // 108: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
-	28,  // 109: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	7,   // 110: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	39,  // 111: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	74,  // 112: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	33,  // 113: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	61,  // 114: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	38,  // 115: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	78,  // 116: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	79,  // 117: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	12,  // 118: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	119, // [119:119] is the sub-list for method output_type
-	119, // [119:119] is the sub-list for method input_type
-	119, // [119:119] is the sub-list for extension type_name
-	119, // [119:119] is the sub-list for extension extendee
-	0,   // [0:119] is the sub-list for field type_name
+	27,  // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
+	19,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
+	25,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
+	18,  // 18: dlm.v1.Request.disable_held:type_name -> dlm.v1.DisableHeld
+	12,  // 19: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
+	84,  // 20: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
+	2,   // 21: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
+	0,   // 22: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
+	12,  // 23: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
+	3,   // 24: dlm.v1.ChangePool.kind:type_name -> dlm.v1.ChangePool.Kind
+	4,   // 25: dlm.v1.ChangePool.removes:type_name -> dlm.v1.ChangePool.Removes
+	85,  // 26: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
+	29,  // 27: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
+	28,  // 28: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
+	7,   // 29: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
+	31,  // 30: dlm.v1.Batch.members:type_name -> dlm.v1.Members
+	33,  // 31: dlm.v1.Members.members:type_name -> dlm.v1.Member
+	32,  // 32: dlm.v1.Members.former:type_name -> dlm.v1.Former
+	33,  // 33: dlm.v1.Former.members:type_name -> dlm.v1.Member
+	1,   // 34: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
+	1,   // 35: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
+	37,  // 36: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
+	38,  // 37: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
+	35,  // 38: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
+	36,  // 39: dlm.v1.SlotRange.named:type_name -> dlm.v1.NamedSlot
+	0,   // 40: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
+	35,  // 41: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
+	1,   // 42: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
+	5,   // 43: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
+	1,   // 44: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
+	41,  // 45: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
+	42,  // 46: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
+	44,  // 47: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
+	45,  // 48: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
+	46,  // 49: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
+	47,  // 50: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
+	48,  // 51: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
+	49,  // 52: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
+	60,  // 53: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
+	43,  // 54: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
+	61,  // 55: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
+	50,  // 56: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
+	55,  // 57: dlm.v1.Read.list_pools:type_name -> dlm.v1.ListPools
+	52,  // 58: dlm.v1.Read.browse:type_name -> dlm.v1.Browse
+	64,  // 59: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
+	65,  // 60: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
+	37,  // 61: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
+	0,   // 62: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
+	6,   // 63: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
+	35,  // 64: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
+	42,  // 65: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
+	44,  // 66: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
+	50,  // 67: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
+	86,  // 68: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
+	54,  // 69: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
+	63,  // 70: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
+	54,  // 71: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
+	56,  // 72: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
+	56,  // 73: dlm.v1.BrowseAnswer.with_disabled:type_name -> dlm.v1.PoolInfo
+	63,  // 74: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
+	64,  // 75: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
+	65,  // 76: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
+	66,  // 77: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
+	35,  // 78: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
+	58,  // 79: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
+	35,  // 80: dlm.v1.PoolInfo.vacant:type_name -> dlm.v1.SlotRange
+	35,  // 81: dlm.v1.PoolInfo.inventory:type_name -> dlm.v1.SlotRange
+	57,  // 82: dlm.v1.PoolInfo.shortages:type_name -> dlm.v1.Shortage
+	59,  // 83: dlm.v1.DisabledSlot.reasons:type_name -> dlm.v1.SlotReason
+	1,   // 84: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	63,  // 85: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	63,  // 86: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	68,  // 87: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	69,  // 88: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	72,  // 89: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	37,  // 90: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	70,  // 91: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	28,  // 92: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	38,  // 93: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	51,  // 94: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	56,  // 95: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
+	53,  // 96: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
+	64,  // 97: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	65,  // 98: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	56,  // 99: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
+	66,  // 100: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
+	0,   // 101: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	35,  // 102: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,   // 103: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	67,  // 104: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
+	65,  // 105: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
+	64,  // 106: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
+	57,  // 107: dlm.v1.Obstacle.shortage:type_name -> dlm.v1.Shortage
+	33,  // 108: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	71,  // 109: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
+	29,  // 110: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	7,   // 111: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	40,  // 112: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	75,  // 113: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	34,  // 114: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	62,  // 115: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	39,  // 116: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	79,  // 117: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	80,  // 118: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	12,  // 119: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	120, // [120:120] is the sub-list for method output_type
+	120, // [120:120] is the sub-list for method input_type
+	120, // [120:120] is the sub-list for extension type_name
+	120, // [120:120] is the sub-list for extension extendee
+	0,   // [0:120] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
@@ -9431,10 +9542,11 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Request_SetRights)(nil),
 		(*Request_ReportExit)(nil),
 		(*Request_ChangePool)(nil),
+		(*Request_DisableHeld)(nil),
 	}
 	file_dlm_v1_dlm_proto_msgTypes[5].OneofWrappers = []any{}
 	file_dlm_v1_dlm_proto_msgTypes[6].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[32].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[33].OneofWrappers = []any{
 		(*Read_GetLock)(nil),
 		(*Read_ListLocks)(nil),
 		(*Read_ListSessions)(nil),
@@ -9450,28 +9562,28 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Read_ListPools)(nil),
 		(*Read_Browse)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[43].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[44].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[44].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[45].OneofWrappers = []any{
 		(*Browse_Locks)(nil),
 		(*Browse_Sessions)(nil),
 		(*Browse_History)(nil),
 		(*Browse_Session)(nil),
 		(*Browse_Overview)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[56].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[62].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[70].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[57].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[63].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[71].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[77].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[78].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   79,
+			NumMessages:   80,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -12,7 +12,7 @@ const (
 	// MaxSlotTextBytes is the maximum length of a reason for disabling a slot, and of its author's
 	// label.
 	MaxSlotTextBytes = 256
-	// MaxSlotReasons is how many reasons operators can give a slot. Its last holder can add one more,
+	// MaxSlotReasons is how many reasons operators can give a slot. Holders can raise that by one,
 	// because a release must not fail.
 	MaxSlotReasons = 4
 )

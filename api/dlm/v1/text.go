@@ -39,6 +39,8 @@ func BadText(r *Request) string {
 		return badCloseText(o.Close)
 	case *Request_SetValue:
 		return FirstBad("lock", o.SetValue.GetLock())
+	case *Request_DisableHeld:
+		return FirstBad("lock", o.DisableHeld.GetLock(), "why", o.DisableHeld.GetWhy())
 	case *Request_ReportExit:
 		return FirstBad("lock", o.ReportExit.GetLock())
 	case *Request_Renew:

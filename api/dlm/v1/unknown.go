@@ -20,6 +20,7 @@ func (x *Append) Understood() bool        { return len(x.unknownFields) == 0 }
 func (x *Delete) Understood() bool        { return len(x.unknownFields) == 0 }
 func (x *Abandon) Understood() bool       { return len(x.unknownFields) == 0 }
 func (x *SetValue) Understood() bool      { return len(x.unknownFields) == 0 }
+func (x *DisableHeld) Understood() bool   { return len(x.unknownFields) == 0 }
 func (x *ReportExit) Understood() bool    { return len(x.unknownFields) == 0 }
 func (x *ChangePool) Understood() bool    { return len(x.unknownFields) == 0 }
 func (x *SetLimits) Understood() bool     { return len(x.unknownFields) == 0 }

@@ -1,6 +1,7 @@
 // Package claims orders the waiters of a pool with named slots.
 //
 // A waiter claims (reserves) all slots in service that it matches, unless they are fewer than it needs.
+// For a waiter that accepts a disabled slot, every slot counts as in service.
 // An exclusive waiter claims everything. Nobody gets a slot that an older waiter claims. So the oldest
 // waiter with claims waits only for holders and cannot starve, and it delays nobody who wants other
 // slots.
@@ -23,6 +24,8 @@ type Demand struct {
 	Selector inventory.Selector
 	Below    uint64 // it accepts only slots whose numbers are below this
 	Weight   uint64 // how many slots it needs; 0 if it is exclusive
+
+	EvenDisabled bool // it also accepts a slot that is out of service
 }
 
 // Everything returns the slots that an exclusive acquire matches and claims. The set is not empty, even
@@ -91,8 +94,19 @@ func (q *Queue[W]) SetInService(slots inventory.Set) {
 	}
 }
 
+// Usable returns the slots that a shared acquire would take if they were free.
+func (q *Queue[W]) Usable(d Demand) inventory.Set { return q.grantable(d, q.Matches(d)) }
+
+// grantable returns those of a demand's matches that it may get.
+func (q *Queue[W]) grantable(d Demand, matches inventory.Set) inventory.Set {
+	if d.EvenDisabled {
+		return matches
+	}
+	return matches.And(q.inService)
+}
+
 func (q *Queue[W]) claimsOf(g *group[W]) inventory.Set {
-	usable := g.matches.And(q.inService)
+	usable := q.grantable(g.demand, g.matches)
 	switch {
 	case g.demand.Exclusive():
 		return g.matches

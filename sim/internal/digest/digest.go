@@ -91,6 +91,9 @@ func (d *Digest) op(r *dlmv1.Request) {
 		if a.GetRefuseNamedPool() {
 			d.Num(36)
 		}
+		if a.GetEvenDisabled() {
+			d.Num(38)
+		}
 	case *dlmv1.Request_ChangePool:
 		d.Num(33, uint64(op.ChangePool.GetKind()), op.ChangePool.GetSize(), op.ChangePool.GetSlot())
 		d.Text(op.ChangePool.GetPool())
@@ -99,6 +102,13 @@ func (d *Digest) op(r *dlmv1.Request) {
 			d.Text(op.ChangePool.GetSelector())
 			d.Text(op.ChangePool.GetWhy())
 		}
+		if op.ChangePool.GetMerge() {
+			d.Num(39)
+		}
+	case *dlmv1.Request_DisableHeld:
+		d.Num(40, op.DisableHeld.GetToken())
+		d.Text(op.DisableHeld.GetLock())
+		d.Text(op.DisableHeld.GetWhy())
 	case *dlmv1.Request_Cancel:
 		d.Num(21, op.Cancel.GetSequence())
 	case *dlmv1.Request_Release:

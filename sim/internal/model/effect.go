@@ -82,6 +82,8 @@ func (l *Log) applyEffect(s *Session, r *dlmv1.Request, a *dlmv1.Answer) {
 		if k, h := l.requireHold(s, "a new value", op.SetValue.GetLock(), op.SetValue.GetToken(), false); h != nil {
 			h.value, k.changed = string(op.SetValue.GetValue()), true
 		}
+	case *dlmv1.Request_DisableHeld:
+		l.disableHeld(s, op.DisableHeld)
 	case *dlmv1.Request_Renew:
 		l.renew(s, op.Renew, a)
 	case *dlmv1.Request_Revoke:

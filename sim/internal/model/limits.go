@@ -66,6 +66,8 @@ func (l *Log) wellFormed(r *dlmv1.Request) bool {
 		return name(op.Release.GetLock())
 	case *dlmv1.Request_SetValue:
 		return name(op.SetValue.GetLock()) && uint64(len(op.SetValue.GetValue())) <= m.GetValueBytes()
+	case *dlmv1.Request_DisableHeld:
+		return name(op.DisableHeld.GetLock())
 	case *dlmv1.Request_ReportExit:
 		return name(op.ReportExit.GetLock())
 	case *dlmv1.Request_Renew:

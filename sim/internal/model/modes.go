@@ -11,12 +11,13 @@ type holdMode struct {
 	shared          bool
 	Permits, Weight uint64 // 0 unless the lock is a semaphore
 	Selector        string
+	evenDisabled    bool
 }
 
 func holdModeOf(a *dlmv1.Acquire) holdMode {
 	m := holdMode{shared: a.GetMode() == dlmv1.Mode_MODE_SHARED, Permits: a.GetPermits(), Weight: a.GetWeight()}
 	if a.GetPool() {
-		m.Permits, m.Selector = dlmv1.MaxPoolSlots, a.GetSelector()
+		m.Permits, m.Selector, m.evenDisabled = dlmv1.MaxPoolSlots, a.GetSelector(), a.GetEvenDisabled()
 	}
 	if m.Permits > 0 {
 		m.Weight = max(m.Weight, 1)

@@ -9,7 +9,7 @@ import (
 )
 
 // The model of the reasons for which slots are disabled. The checks of grants use poolState.disabled,
-// which follows from them. So no slot with a reason may be granted.
+// which follows from them. So no slot with a reason may be granted, except by Acquire.even_disabled.
 
 const maxReasons = 4
 
@@ -133,8 +133,28 @@ func (l *Log) checkChangedSlots(before, after *poolState, op *dlmv1.ChangePool, 
 	}
 }
 
-// disableOnRelease adds a holder's reason to its slots.
-func (l *Log) disableOnRelease(k *lockState, h *holdState, why string) {
+// expectDisableHeld returns the result of a DisableHeld.
+func (l *Log) expectDisableHeld(s *Session, op *dlmv1.DisableHeld) dlmv1.Reason {
+	if reason := l.expectHold(s, op.GetLock(), op.GetToken(), false); reason != dlmv1.Reason_REASON_OK {
+		l.report.Checked("G3 disabling after a loss")
+		return reason
+	}
+	if k := l.Lock(op.GetLock()); !k.pool.named() || !k.Hold(op.GetToken()).shared {
+		return dlmv1.Reason_REASON_INVALID
+	}
+	return dlmv1.Reason_REASON_OK
+}
+
+func (l *Log) disableHeld(s *Session, op *dlmv1.DisableHeld) {
+	if k, h := l.requireHold(s, "a disabling", op.GetLock(), op.GetToken(), false); h != nil {
+		l.report.Checked("G1 disabled during the hold")
+		l.addHolderReason(k, h, op.GetWhy())
+		k.changed = true
+	}
+}
+
+// addHolderReason adds a holder's reason to those of its slots that have room for it.
+func (l *Log) addHolderReason(k *lockState, h *holdState, why string) {
 	slots := without(h.slots, k.pool.disabled)
 	if l.version >= core.Version11 && len(slots) < len(h.slots) {
 		l.report.Checked("G1 disabled by the holder in a drain")
@@ -142,6 +162,10 @@ func (l *Log) disableOnRelease(k *lockState, h *holdState, why string) {
 	}
 	if l.version >= core.Version11 && why == "" {
 		why = "the job disabled it"
+	}
+	if full := func(n uint64) bool { return len(k.pool.reasonsOf(n)) > maxReasons }; slices.ContainsFunc(slots, full) {
+		l.report.Checked("G10 a holder's reason has no room")
+		slots = slices.DeleteFunc(slices.Clone(slots), full)
 	}
 	k.pool = k.pool.clone()
 	k.pool.addReason(slots, why, l.changeBy(l.Session(h.Session)), l.version)

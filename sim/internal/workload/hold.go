@@ -42,7 +42,7 @@ func acquireOf(op *spec.Op) *dlmv1.Acquire {
 	if op.Shared {
 		acquire.Mode = dlmv1.Mode_MODE_SHARED
 		acquire.Permits, acquire.Weight = op.Permits, op.Weight
-		acquire.Pool, acquire.Selector = op.Pool, op.Selector
+		acquire.Pool, acquire.Selector, acquire.EvenDisabled = op.Pool, op.Selector, op.EvenDisabled
 	}
 	return acquire
 }

@@ -58,6 +58,10 @@ func (h *hold) nextRequest() *dlmv1.Request {
 	h.stepsLeft--
 	op, even := h.op, h.stepsLeft%2 == 0
 	switch {
+	case op.DisableAtOnce && even:
+		why := []string{"", "sim", "screen", "battery", "port", "antenna", "speaker"}[(h.token()+uint64(h.stepsLeft))%7]
+		disable := &dlmv1.DisableHeld{Lock: op.Lock, Token: h.token(), Why: why}
+		return &dlmv1.Request{Op: &dlmv1.Request_DisableHeld{DisableHeld: disable}}
 	case op.Change && even:
 		return h.changeMode()
 	case op.Revalue && even:

@@ -67,7 +67,7 @@ func poolChange(op *spec.Op) *dlmv1.ChangePool {
 func listedChange(pool string, c *spec.PoolChange) *dlmv1.ChangePool {
 	change := &dlmv1.ChangePool{
 		Pool: pool, Kind: dlmv1.ChangePool_KIND_DISABLE, Slots: c.Slots, Names: c.Names,
-		Prune: c.Prune, NameHeld: c.NameHeld, DryRun: c.DryRun,
+		Prune: c.Prune, NameHeld: c.NameHeld, DryRun: c.DryRun, Merge: c.Merge,
 		Selector: c.Selector, WholePool: c.WholePool, Why: c.Why,
 	}
 	if c.ByWhy {

@@ -60,7 +60,7 @@ func validWith(name string) *dlmv1.Acquire {
 	switch name {
 	case "several", "permits", "pool":
 		a.Mode = dlmv1.Mode_MODE_SHARED
-	case "selector":
+	case "selector", "even_disabled":
 		a.Mode, a.Pool, a.Selector = dlmv1.Mode_MODE_SHARED, true, "name=a" // or it could get the sample's slot
 	case "weight":
 		a.Mode, a.Permits = dlmv1.Mode_MODE_SHARED, 5

@@ -80,6 +80,9 @@ func describeRequest(r *dlmv1.Request) string {
 			op.Release.GetLock(), op.Release.GetToken()) + describeEnding(op.Release.GetEnding())
 	case *dlmv1.Request_Renew:
 		return who + fmt.Sprintf("renew %q, token %d", op.Renew.GetLock(), op.Renew.GetToken())
+	case *dlmv1.Request_DisableHeld:
+		return who + fmt.Sprintf("disable the slots of %q, token %d: %q",
+			op.DisableHeld.GetLock(), op.DisableHeld.GetToken(), op.DisableHeld.GetWhy())
 	case *dlmv1.Request_ReportExit:
 		return who + fmt.Sprintf("exit status %d under %q, token %d",
 			op.ReportExit.GetStatus(), op.ReportExit.GetLock(), op.ReportExit.GetToken())
@@ -107,6 +110,9 @@ func describeAcquire(op *dlmv1.Acquire) string {
 	}
 	if op.GetSelector() != "" {
 		text += fmt.Sprintf(" with %q", op.GetSelector())
+	}
+	if op.GetEvenDisabled() {
+		text += ", even if disabled"
 	}
 	return text
 }
@@ -157,6 +163,9 @@ func describeApply(op *dlmv1.ChangePool) string {
 	text := fmt.Sprintf("apply the inventory %q to pool %q", names, op.GetPool())
 	if op.GetPrune() {
 		text += ", prune"
+	}
+	if op.GetMerge() {
+		text += ", merge"
 	}
 	if op.GetNameHeld() {
 		text += ", name held slots"
