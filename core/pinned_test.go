@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -56,4 +57,30 @@ func TestRefuseNamedPool(t *testing.T) {
 	x.want(x.do(s, &dlmv1.Acquire{Lock: "plain", Also: []string{named}, RefuseNamedPool: true}), refused)
 	x.want(x.do(s, &dlmv1.Acquire{Lock: "plain", Also: []string{"numbered"}, RefuseNamedPool: true}), ok)
 	x.want(x.do(s, &dlmv1.Acquire{Lock: named}), ok)
+}
+
+// The advised command must work with the permission to revoke only the session's lock.
+func TestPinnedSessionAdvisesRevokingItsHold(t *testing.T) {
+	for lock, advice := range map[string]string{
+		"phones": "phones --token %d",
+		"a;b":    "'a;b' --token %d",
+		"-x":     "--token %d -- -x",
+	} {
+		x := newTable(t)
+		open := &dlmv1.Open{Key: []byte(dlmv1.PinnedKey + "process1")}
+		session := x.one(&dlmv1.Request{Op: &dlmv1.Request_Open{Open: open}}).GetSession()
+		x.inst[session] = 1
+		token := x.do(session, exclusive(lock)).GetToken()
+		wantAdvice := func(command string) {
+			t.Helper()
+			attach := &dlmv1.Request_Attach{Attach: &dlmv1.Attach{Key: []byte("any other key 16"), Replaces: 1}}
+			got := x.one(&dlmv1.Request{Session: session, Op: attach}).GetDetail()
+			if want := command + fmt.Sprintf(advice, token); !strings.HasSuffix(got, want) {
+				t.Errorf("got %q, want the end %q", got, want)
+			}
+		}
+		wantAdvice("run: dlm revoke ")
+		x.want(x.do(x.open(2), &dlmv1.Revoke{Lock: lock, Token: token}), ok)
+		wantAdvice("has stopped, then run: dlm revoke --now ")
+	}
 }

@@ -21,5 +21,5 @@ func TestOtherCommandsLeaveARunningJobAlone(t *testing.T) {
 		until test -e revoked; do kill -0 $!; sleep 0.05; done
 		exits 2 step release; exits 71 dlm lock a --try -- true
 		touch done; exits 70 wait $!`,
-		"is pinned to a process", "run 'dlm revoke --session ")
+		"is pinned to a process", "run: dlm revoke a --token ", "then run: dlm revoke --now a --token ")
 }
