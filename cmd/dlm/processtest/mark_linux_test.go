@@ -1,10 +1,14 @@
 package processtest
 
 import (
+	"os"
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 
 	"dlm/grpcserver"
+	"dlm/test/kit/ports"
 )
 
 // withMarks has the functions of the tests of `dlm mark`, also for their jobs. The pixel starts clean.
@@ -63,6 +67,58 @@ func TestMarkStatesTheSlots(t *testing.T) {
 	})
 }
 
+func TestMarkDisablesAtOnce(t *testing.T) {
+	const forever = "while :; do sleep 0.05; done"
+	runMarkCases(t, map[string]labCase{
+		"before a revocation or a kill": {`
+			exits 70 job 'dlm mark --disable --why battery; dlm revoke phones; ` + forever + `' 2>out
+			exits 1 grep 'in service' out
+			exits 137 ios -- sh -c 'dlm mark --disable; kill -9 $PPID'
+			idle; disabled pixel iphone; cat out`, []string{`disabled slot pixel of "phones"`}},
+		"for the first reason": {`
+			job 'dlm mark --disable --why battery; dlm mark --disable --why screen; dlm mark --disable'
+			dlm pools enable phones pixel --why battery; disabled; dirty 1`, []string{"enabled slot pixel"}},
+		"and not again after an operator has enabled the slot": {`
+			job 'dlm mark --disable; dlm mark --clean; dlm pools enable phones pixel'; disabled; dirty 1`, []string{"enabled slot"}},
+	})
+}
+
+func TestMarkDisablesAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	dir, data := t.TempDir(), t.TempDir()
+	addr, stop := startServerOn(t, data)
+	responsive.Delete(addr)
+	var job sync.WaitGroup
+	defer job.Wait()
+	job.Go(func() {
+		code, out := shell(t, addr, dir, withLab+withMarks+`
+			job 'touch held; await down; dlm mark --disable; dlm mark --disable; touch marked; await end' --ttl 10m &
+			await up; until disabled pixel; do sleep 0.05; done; touch end; wait $!`)
+		if code != 0 || !strings.Contains(out, "not disabled yet; no server has answered") {
+			t.Errorf("exit code %d:\n%s", code, out)
+		}
+	})
+	touch := func(name string) {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Error(err)
+		}
+	}
+	waitFor(t, "the grant", exists(filepath.Join(dir, "held")))
+	stop()
+	touch("down")
+	waitFor(t, "the mark", exists(filepath.Join(dir, "marked")))
+	ln, err := ports.ListenAgain(addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	startServerOn(t, data, func(o *grpcserver.Options) {
+		_ = o.Listener.Close()
+		o.Listener = ln
+	})
+	touch("up")
+	job.Wait()
+}
+
 func TestMarkIsVoidedBySignals(t *testing.T) {
 	const forever = "while :; do sleep 0.05; done"
 	runMarkCases(t, map[string]labCase{
@@ -92,7 +148,7 @@ func TestMarkIsVoidedByALoss(t *testing.T) {
 		"before and after it": {`
 			exits 70 job 'trap "exit 0" TERM; dlm mark --clean; dlm revoke phones; while :; do sleep 0.05; done'; dirty 1
 			exits 70 job 'trap "exits 70 dlm mark --disable; echo refused; exit" TERM; dlm revoke phones || :; while :; do sleep 0.05 || :; done'
-			dirty 1`, []string{"--clean': the lock was lost", "stay dirty and in service", "refused\n", "may still be in service"}},
+			disabled; dirty 1`, []string{"--clean': the lock was lost", "the mark has no effect", "refused\n", "may still be in service"}},
 	})
 }
 
@@ -176,7 +232,8 @@ func TestMarkUnderPermissions(t *testing.T) {
 		ci() { DLM_CERT=$C/ci.crt DLM_KEY=$C/ci.key "$@"; }
 		exits 76 ci dlm pools disable phones iphone
 		ci ios -- dlm mark --disable; disabled iphone
-		ci job 'dlm mark --clean; dlm mark --disable; touch marked; await denied' & await marked
+		ci job 'dlm mark --clean; touch marked; await denied; dlm mark --disable' & await marked
 		printf 'ops operate\nci acquire other\n' | dlm rights set - --yes; touch denied; wait $! || test $? = 70
-		idle; disabled iphone; dirt pixel moto iphone ipad`, `disabled slot iphone`, `slot pixel of "phones" may still be in service`)
+		idle; disabled iphone; dirt pixel moto iphone ipad`,
+		`disabled slot iphone`, "are not disabled yet", `slot pixel of "phones" may still be in service`)
 }

@@ -61,3 +61,13 @@ func FurtherWords(cmd *cobra.Command, words []string) (asCommand, asLocks []stri
 	}
 	return slices.Insert(slices.Clone(words), l.arguments[1], "--"), asLocks
 }
+
+// AsSlot corrects a `dlm lock` with two arguments before "--", so that the second names a slot. It
+// returns nil for any other number of arguments.
+func AsSlot(cmd *cobra.Command, words []string) []string {
+	l := readLine(cmd, words)
+	if len(l.arguments) != 2 {
+		return nil
+	}
+	return slices.Insert(slices.Clone(words), l.arguments[1], "--slot")
+}

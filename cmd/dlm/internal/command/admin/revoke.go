@@ -57,7 +57,7 @@ type revokeFlags struct {
 	out            output.Format
 	session, token uint64
 	now, all       bool
-	why            string
+	slot, why      string
 }
 
 func NewRevoke(g *cli.Globals) *cobra.Command {
@@ -67,6 +67,7 @@ func NewRevoke(g *cli.Globals) *cobra.Command {
 		Short: "Revoke a lock or a session",
 		Long:  revokeLong,
 		Example: `  dlm revoke deploy --token 3652135817330689 --why "wrong version, call Ann"
+  dlm revoke phones --slot pixel-a --why "needed for the release"
   dlm revoke --session 3933610794022698 --why "host is being replaced"
   dlm revoke deploy --token 3652135817330689 --now --why "host is dead"`,
 		Args:              f.check,
@@ -78,6 +79,8 @@ func NewRevoke(g *cli.Globals) *cobra.Command {
 	flags.Var(cmdline.ID(&f.session), "session", "revoke the session with this `id`")
 	flags.Var(cmdline.ID(&f.token), "token",
 		"revoke the hold with this token `number`")
+	flags.Var(cmdline.Slot(&f.slot), "slot", "revoke the hold of the slot with this name or number")
+	_ = cmd.RegisterFlagCompletionFunc("slot", complete.SlotName(g))
 	flags.BoolVar(&f.all, "all", false, "revoke every hold that the lock has at that moment")
 	flags.StringVar(&f.why, "why", "", "reason to report to the holder and write to the server's log")
 	flags.BoolVar(&f.now, "now", false,
@@ -93,6 +96,9 @@ The tokens become invalid immediately, so appends and renewals that use them fai
 Take the token from 'dlm locks NAME'. Without --token, dlm revokes whoever holds the lock at that
 moment, so a late or repeated command stops the next job. That needs --all with --now, if the lock has
 several holders, or if you may not read its holders.
+
+In a pool, --slot revokes whoever has that slot at that moment, with all other slots of that hold. With
+--now it also needs the --token, and revokes nothing unless that hold has the slot.
 
 The next holder waits until the previous one acknowledges that it has stopped, or until the lease that
 was running at the time of the revocation expires. 'dlm lock' acknowledges after terminating its
@@ -110,7 +116,7 @@ dead or every resource that it touches checks fencing tokens.`
 func (f *revokeFlags) check(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) > 1:
-		return fmt.Errorf("revoke: expected one lock, but got %d", len(args))
+		return fmt.Errorf("revoke: expected one lock, but got %d; to name a slot of a pool, use --slot", len(args))
 	case len(args) == 1 && f.session != 0:
 		return fmt.Errorf("revoke: specify lock %q or session %d, not both; use --token to select one hold",
 			args[0], f.session)
@@ -120,6 +126,8 @@ func (f *revokeFlags) check(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("revoke: --token cannot be combined with --session")
 	case f.all && (f.token != 0 || f.session != 0):
 		return fmt.Errorf("revoke: --all cannot be combined with --token or --session")
+	case f.slot != "" && (f.all || f.session != 0):
+		return fmt.Errorf("revoke: --slot cannot be combined with --all or --session")
 	}
 	return nil
 }
@@ -131,6 +139,17 @@ func (f *revokeFlags) namesNoHold() bool { return f.token == 0 && f.session == 0
 func (f *revokeFlags) spellings(lock string) string {
 	return fmt.Sprintf("To revoke one hold, add its token from '%s':  --token TOKEN\n"+
 		"To revoke whoever holds the lock, add:  --all", "dlm locks "+shell.Quote(lock))
+}
+
+// chosenHold returns the token of the hold to revoke, or 0 for all holds of the lock.
+func (f *revokeFlags) chosenHold(ctx context.Context, g *cli.Globals, c *client.Client, lock string) (uint64, error) {
+	switch {
+	case f.slot != "":
+		return f.holdOfSlot(ctx, g, c, lock)
+	case f.namesNoHold():
+		return f.soleHold(ctx, g, c, lock)
+	}
+	return f.token, nil
 }
 
 // soleHold returns the token of the lock's only hold, or 0 if it has none. A revocation with that token
@@ -146,7 +165,11 @@ func (f *revokeFlags) soleHold(ctx context.Context, g *cli.Globals, c *client.Cl
 	case err != nil && !errors.Is(err, client.ErrNotFound):
 		return 0, err
 	case len(holders) > 1:
-		return 0, exit.Unsafef("revoke: lock %q has several holders, so nothing was revoked\n%s", lock, f.spellings(lock))
+		advice := f.spellings(lock)
+		if info.GetPool().GetNamed() {
+			advice += "\nTo revoke whoever has one slot, add:  --slot NAME"
+		}
+		return 0, exit.Unsafef("revoke: lock %q has several holders, so nothing was revoked\n%s", lock, advice)
 	case len(holders) == 1:
 		return holders[0].GetToken(), nil
 	}
@@ -154,11 +177,15 @@ func (f *revokeFlags) soleHold(ctx context.Context, g *cli.Globals, c *client.Cl
 }
 
 func (f *revokeFlags) run(g *cli.Globals, args []string) error {
+	if f.now && f.slot != "" && f.token == 0 {
+		return exit.Unsafef("revoke: --now needs --token, because the slot may have a new holder by now\n"+
+			"Add the token from 'dlm locks %s':  --token TOKEN", shell.Quote(args[0]))
+	}
 	if f.now && f.namesNoHold() {
 		return exit.Unsafef("revoke: --now needs --token or --all, because the lock may have a new holder by now\n%s",
 			f.spellings(args[0]))
 	}
-	opts := []client.RevokeOption{client.RevokeWhy(f.why), client.RevokeToken(f.token), client.RevokeBy(cli.Operator())}
+	opts := []client.RevokeOption{client.RevokeWhy(f.why), client.RevokeBy(cli.Operator())}
 	if f.now {
 		opts = append(opts, client.RevokeNow())
 	}
@@ -168,14 +195,11 @@ func (f *revokeFlags) run(g *cli.Globals, args []string) error {
 			return v.revokeSession(ctx, g, c, opts)
 		}
 		v.Lock = args[0]
-		if f.namesNoHold() {
-			token, err := f.soleHold(ctx, g, c, v.Lock)
-			if err != nil {
-				return err
-			}
-			opts = append(opts, client.RevokeToken(token))
+		token, err := f.chosenHold(ctx, g, c, v.Lock)
+		if err != nil {
+			return err
 		}
-		return v.revokeLock(ctx, g, c, opts)
+		return v.revokeLock(ctx, g, c, append(opts, client.RevokeToken(token)))
 	})
 	if err != nil {
 		return err

@@ -62,7 +62,7 @@ If COMMAND starts several nested 'dlm lock NAME' commands at once, they run one 
 
 With --permits or --pool, DLM_SLOTS lists the hold's slots, separated by commas: one for each permit
 taken, and the lowest free ones unless they have names. It is not set for a --weight above 1024.
-A pool with named slots needs --pool, --select, --permits or --exclusive; otherwise dlm exits with 2.
+A pool with named slots needs --pool, --slot, --select, --permits or --exclusive; otherwise dlm exits with 2.
 Named slots add DLM_SLOT_NAME, DLM_SLOT_DIRTY and a variable for each
 attribute. dlm waits while a pool is paused or the matching slots are disabled. It exits with 2 if too
 few slots match, or if a pool without names has too few in service. The guide to pools (docs/pools.md)
@@ -228,8 +228,8 @@ func lockArgs(cmd *cobra.Command, args, typed []string) error {
 func errFurtherWord(cmd *cobra.Command, word string, typed []string) error {
 	asCommand, asLocks := suspect.FurtherWords(cmd, typed)
 	return exit.Unsafef("lock: unexpected %q: only one lock name stands before --\n"+
-		"If it begins the command, write:\n  %s\nIf it names a further lock, write:\n  %s",
-		word, cli.CommandLine(asCommand...), cli.CommandLine(asLocks...))
+		"If it begins the command, write:\n  %s\nIf it names a further lock, write:\n  %s%s",
+		word, cli.CommandLine(asCommand...), cli.CommandLine(asLocks...), adviseSlot(cmd, typed))
 }
 
 // runLock acquires the locks, runs the command under them, and releases them.

@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/spf13/cobra"
+
 	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cli/exit"
 	"dlm/cmd/dlm/internal/cli/stdio"
+	"dlm/cmd/dlm/internal/cli/suspect"
 	"dlm/cmd/dlm/internal/hold/acquiring"
 	"dlm/cmd/dlm/internal/hold/enclosing"
 	"dlm/cmd/dlm/internal/hold/slotmark"
@@ -22,9 +25,9 @@ const maxExitCode = 255
 func (f *jobFlags) checkSlotFlags(names []string) error {
 	switch {
 	case f.Selector != "" && len(names) > 1:
-		return exit.Usagef("--select takes one pool, and commas separate its terms; nest a 'dlm lock' for another lock")
+		return exit.Usagef("--slot and --select take one pool, and commas separate the terms of --select; nest a 'dlm lock' for another lock")
 	case f.separate && f.Selector == "":
-		return exit.Usagef("--separate requires a --select that no slot of the enclosing 'dlm lock' matches")
+		return exit.Usagef("--separate requires a --slot or --select that no slot of the enclosing 'dlm lock' matches")
 	case len(f.disableOn) == 0:
 		return nil
 	case slices.Min(f.disableOn) < 0, slices.Max(f.disableOn) > maxExitCode:
@@ -32,9 +35,18 @@ func (f *jobFlags) checkSlotFlags(names []string) error {
 	case len(names) > 1:
 		return exit.Usagef("--disable-on-exit takes one pool, and commas separate its codes")
 	case !f.TakesSlots():
-		return exit.Usagef("--disable-on-exit requires --pool or --select")
+		return exit.Usagef("--disable-on-exit requires --pool, --select or --slot")
 	}
 	return nil
+}
+
+// adviseSlot returns further advice for `dlm lock phones pixel -- ./test`, or "".
+func adviseSlot(cmd *cobra.Command, typed []string) string {
+	asSlot := suspect.AsSlot(cmd, typed)
+	if asSlot == nil {
+		return ""
+	}
+	return "\nIf it names a slot of the pool, write:\n  " + cli.CommandLine(asSlot...)
 }
 
 // checkPoolHasNames refuses --disable-on-exit for a pool without named slots, before the job waits for
@@ -70,6 +82,8 @@ func (f *jobFlags) finishWithMarks(locks []*client.Lock, sockets enclosing.Socke
 		case v.Disable:
 			disabledFor[i] = cmp.Or(v.Why, dlmv1.HolderReason)
 			_ = l.MarkDisabled(disabledFor[i]) // ConfirmDisabled reports a failure
+		case v.Disabled:
+			reportDisabled(l, occasion)
 		case v.Clean:
 			_ = l.MarkClean() // it fails only for a lost hold, whose slots stay dirty
 		case v.Voided != slotmark.NotVoided:
@@ -80,9 +94,13 @@ func (f *jobFlags) finishWithMarks(locks []*client.Lock, sockets enclosing.Socke
 	finish(locks, e.outcome())
 	for i, l := range locks {
 		if why := disabledFor[i]; why != "" && acquiring.ConfirmDisabled(l, why) {
-			fmt.Fprintf(stdio.Stderr, "dlm: disabled %s of %q %s\n", acquiring.DescribeSlots(l), l.Name(), occasion)
+			reportDisabled(l, occasion)
 		}
 	}
+}
+
+func reportDisabled(l *client.Lock, occasion string) {
+	fmt.Fprintf(stdio.Stderr, "dlm: disabled %s of %q %s\n", acquiring.DescribeSlots(l), l.Name(), occasion)
 }
 
 func (e ending) describe(why slotmark.Cause) string {

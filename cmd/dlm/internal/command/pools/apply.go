@@ -20,8 +20,8 @@ import (
 
 // applyFlags are the flags of `dlm pools apply`.
 type applyFlags struct {
-	dryRun, prune, nameHeld bool
-	out                     output.Format
+	dryRun, prune, merge, nameHeld bool
+	out                            output.Format
 }
 
 func newApply(g *cli.Globals) *cobra.Command {
@@ -47,6 +47,9 @@ Values are text, exactly as typed, without commas or control characters. Only a 
 becomes a space, and a zero-width space is dropped. An unquoted null is refused. All readers of the pool
 see the values, so store no secrets.
 
+With --merge, the file lists only what changes. Other slots and other attributes stay, and the value ""
+removes an attribute. The cluster merges in one step, so concurrent merges lose nothing.
+
 Exits with 2 for a bad file, and with 71 if a held slot would be changed or removed. Drain that slot with
 'dlm pools disable --wait' first. While the whole pool is held exclusively, attributes may change. A changed
 slot becomes dirty. Waiters that too few slots match afterwards are rejected.`,
@@ -57,6 +60,7 @@ slot becomes dirty. Waiters that too few slots match afterwards are rejected.`,
 	}
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the changes or the refusal, but change nothing")
 	cmd.Flags().BoolVar(&f.prune, "prune", false, "remove the slots that the file lacks")
+	cmd.Flags().BoolVar(&f.merge, "merge", false, "change only the slots and attributes that the file lists")
 	cmd.Flags().BoolVar(&f.nameHeld, "name-held", false,
 		"give a pool its first names while it has holders, in which case the file must order the slots as they do")
 	f.out.Add(cmd)
@@ -64,6 +68,9 @@ slot becomes dirty. Waiters that too few slots match afterwards are rejected.`,
 }
 
 func (f *applyFlags) run(g *cli.Globals, path string) error {
+	if f.merge && f.prune {
+		return exit.Usagef("--merge keeps the slots that the file lacks, and --prune removes them; pass one of them")
+	}
 	file, err := readInventory(path)
 	if err != nil {
 		return exit.Usagef("%w", err)
@@ -74,6 +81,8 @@ func (f *applyFlags) run(g *cli.Globals, path string) error {
 		return err
 	})
 	switch {
+	case errors.Is(err, client.ErrUnsupported) && f.merge:
+		return explain.NeedsFormat12(err, "--merge")
 	case errors.Is(err, client.ErrInvalid), errors.Is(err, client.ErrLimit):
 		return explain.WithHint(err, "Nothing was changed.")
 	case err != nil:
@@ -90,6 +99,9 @@ func (f *applyFlags) options() []client.PoolOption {
 	}
 	if f.prune {
 		opts = append(opts, client.PoolPrune())
+	}
+	if f.merge {
+		opts = append(opts, client.PoolMerge())
 	}
 	if f.nameHeld {
 		opts = append(opts, client.PoolNameHeld())

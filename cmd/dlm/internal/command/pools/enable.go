@@ -12,6 +12,7 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cli/complete"
 	"dlm/cmd/dlm/internal/cli/exit"
+	"dlm/cmd/dlm/internal/cli/stdio"
 	"dlm/cmd/dlm/internal/view/explain"
 	"dlm/internal/shell"
 )
@@ -84,6 +85,9 @@ func (ch *change) enable(ctx context.Context, c *client.Client, e client.Enablin
 	case errors.Is(err, client.ErrInvalid) && e.Why == nil && !e.All:
 		return explain.WithHint(err, fmt.Sprintf("Nothing was changed. Say which reason is over with --why, "+
 			"or pass --all. 'dlm pools %s' lists them.", shell.Quote(ch.pool)))
+	case err == nil && e.Why != nil && len(ch.changed) == 0: // no failure, because the command may be a repeat
+		fmt.Fprintf(stdio.Stderr, "dlm: warning: nothing was changed, because none of these slots has the reason %q; "+
+			"'dlm pools %s' lists the reasons\n", *e.Why, shell.Quote(ch.pool))
 	}
 	return err
 }

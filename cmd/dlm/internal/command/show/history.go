@@ -7,7 +7,6 @@ import (
 	"io"
 	"iter"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -156,13 +155,7 @@ func (f historyFilter) isTooOld(h *dlmv1.EndedHold) bool {
 }
 
 func (f historyFilter) matchesSlot(h *dlmv1.EndedHold) bool {
-	if f.slot == "" {
-		return true
-	}
-	if number, err := strconv.ParseUint(f.slot, 10, 64); err == nil {
-		return slices.Contains(client.SlotNumbers(h.GetSlots()), number)
-	}
-	return slices.ContainsFunc(h.GetSlots(), func(r *dlmv1.SlotRange) bool { return r.GetNamed().GetName() == f.slot })
+	return f.slot == "" || lockview.HasSlot(h.GetSlots(), f.slot)
 }
 
 func printHistory(

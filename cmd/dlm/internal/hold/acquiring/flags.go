@@ -29,7 +29,9 @@ type Flags struct {
 	mayMeanSlots bool
 	Permits      uint64
 	Pool         bool
-	Selector     string
+	Selector     string // Options adds the term of --slot
+	slot         string
+	evenDisabled bool
 	Weight       uint64
 	value        string
 	label        string
@@ -136,6 +138,9 @@ func (f *Flags) Options(cmd *cobra.Command, o Owner) ([]client.LockOption, error
 	o.name = strings.ToValidUTF8(strings.TrimSpace(os.Getenv(envLabel)), "\ufffd")
 	o.build = buildURL(os.Getenv)
 	f.Owner = o
+	if err := f.selectSlot(); err != nil {
+		return nil, err
+	}
 	f.Pool = f.Pool || f.Selector != ""
 	wait, err := f.WaitOptions(cmd)
 	if err != nil {
@@ -153,7 +158,7 @@ func (f *Flags) Options(cmd *cobra.Command, o Owner) ([]client.LockOption, error
 		opts = append(opts, client.Shared())
 	}
 	if f.exclusive && (f.Shared || f.TakesSlots()) {
-		return nil, exit.Usagef("--exclusive cannot be combined with --shared, --permits, --pool or --select")
+		return nil, exit.Usagef("--exclusive cannot be combined with --shared, --permits, --pool, --select or --slot")
 	}
 	f.mayMeanSlots = cmd.Flags().Lookup("exclusive") != nil && !f.exclusive && !f.TakesSlots()
 	if f.mayMeanSlots {
@@ -167,7 +172,7 @@ func (f *Flags) PermitOptions() ([]client.LockOption, error) {
 	case f.Selector != "" && f.Permits > 0:
 		return nil, exit.Usagef("--select cannot be combined with --permits: the cluster stores a pool's slots")
 	case f.Selector != "":
-		return []client.LockOption{client.Select(f.Selector), client.Weight(max(f.Weight, 1))}, nil
+		return f.selectOptions(), nil
 	case f.Pool && f.Permits > 0:
 		return nil, exit.Usagef("--pool cannot be combined with --permits: the cluster stores a pool's size")
 	case f.Pool:

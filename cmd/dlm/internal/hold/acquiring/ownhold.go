@@ -51,7 +51,7 @@ func (f *Flags) ownHoldInTheWay(ctx context.Context, c *client.Client, name stri
 		if err != nil {
 			return nil, err
 		}
-		w.Matches = matchesIn(pool, w).Bitmap()
+		w.Matches = f.matchesIn(pool, w).Bitmap()
 	}
 	if hold := l.GetHolders()[at]; waitsForHold(l, w, hold) {
 		return hold, nil

@@ -27,10 +27,11 @@ func (f *Flags) asWaiter() *dlmv1.Waiter {
 	return w
 }
 
-// matchesIn returns the slots in service that a new waiter could use in a named pool.
-func matchesIn(pool client.PoolInfo, w *dlmv1.Waiter) (matches inventory.Set) {
+// matchesIn returns the slots that a new waiter could use in a named pool.
+func (f *Flags) matchesIn(pool client.PoolInfo, w *dlmv1.Waiter) (matches inventory.Set) {
 	for _, slot := range lockview.Selected(client.NamedSlots(pool.GetInventory()), w.GetSelector()) {
-		if slot.Number < cmp.Or(w.GetSlotsBelow(), inventory.MaxSlots) && !pool.SlotDisabled(slot.Number) {
+		usable := f.evenDisabled || !pool.SlotDisabled(slot.Number)
+		if usable && slot.Number < cmp.Or(w.GetSlotsBelow(), inventory.MaxSlots) {
 			matches.Add(int(slot.Number))
 		}
 	}

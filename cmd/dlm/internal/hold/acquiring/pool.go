@@ -19,6 +19,7 @@ func (f *Flags) permitsError(ctx context.Context, c *client.Client, names []stri
 	if f.mayMeanSlots && (!f.Shared || hasNamedPool(ctx, c, names)) {
 		return exit.Unsafef(`%s
 To take any one slot, add:  --pool
+To take the slot with a certain name, add:  --slot NAME
 To take a slot with certain attributes, add for example:  --select os=android
 To take the whole pool, which stops all other grants, add:  --exclusive`, explain.Text(err))
 	}

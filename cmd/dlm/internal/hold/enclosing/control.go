@@ -250,7 +250,7 @@ func (s *Socket) run(ctx context.Context, req Request) (offset uint64, err error
 	case "value":
 		return 0, s.l.SetValue(ctx, req.Data)
 	case "mark":
-		return 0, s.mark(req)
+		return 0, s.mark(ctx, req)
 	case "lease": // every response reports the lease
 		return 0, nil
 	}

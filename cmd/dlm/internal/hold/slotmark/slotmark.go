@@ -7,7 +7,10 @@
 //	  +------ Say(Dirty) -----+ +------------ Say(Clean) ------------+
 //
 // Only the job knows the state of its device, so only the job's own mark makes the slots clean. Any event
-// that may have disturbed the device since then voids that mark. Nothing undoes Say(Disable).
+// that may have disturbed the device since then voids that mark.
+//
+// Nothing undoes Say(Disable). dlm passes it on to the cluster at once, and the release repeats it unless
+// the cluster has confirmed it. A reason that the cluster has stays there, so only the first one counts.
 package slotmark
 
 import (
@@ -61,8 +64,9 @@ type Machine struct {
 	said   Mark  // the last of Clean and Dirty, or ""
 	voided Cause // the first Cause since said was set; it matters only for Clean
 
-	disable bool
-	why     string
+	disable   bool
+	why       string
+	confirmed bool // the cluster has disabled the slots for that reason, since the last Say(Disable)
 
 	nested []uint64 // the nested commands that are at work
 	ended  bool
@@ -80,12 +84,18 @@ func (m *Machine) Say(s Statement) error {
 	case s.Mark == Clean && len(m.nested) > 0: // a nested command may still dirty the slots
 		return ErrInUse
 	case s.Mark == Disable:
-		m.disable, m.why = true, cmp.Or(s.Why, m.why)
+		m.disable, m.why, m.confirmed = true, cmp.Or(m.why, s.Why), false
 	default:
 		m.said, m.voided = s.Mark, NotVoided
 	}
 	return nil
 }
+
+// Why returns the reason to send to the cluster after Say(Disable). It is empty if the job has given none.
+func (m *Machine) Why() string { return m.why }
+
+// Confirmed reports that the cluster has disabled the slots for a reason that Why has returned.
+func (m *Machine) Confirmed(why string) { m.confirmed = m.confirmed || why == m.why }
 
 // NestedBegan reports a nested command that shares the hold, before it starts.
 func (m *Machine) NestedBegan(id uint64) {
@@ -122,6 +132,9 @@ type Verdict struct {
 	Clean   bool
 	Disable bool
 	Why     string // for Disable; empty if nobody has given a reason
+	// Disabled is set instead of Disable if the cluster has already disabled the slots. The release must
+	// not do that again, because an operator may have enabled them since.
+	Disabled bool
 	// Voided is why the slots stay dirty although the job's last mark was Clean.
 	Voided Cause
 }
@@ -136,6 +149,8 @@ func (m *Machine) End(e Ending) Verdict {
 		m.voided = Loss
 	}
 	switch {
+	case m.confirmed && e.Disable == "":
+		return Verdict{Disabled: true}
 	case m.disable || e.Disable != "": // not clean, because the server may refuse to disable them
 		return Verdict{Disable: true, Why: cmp.Or(m.why, e.Disable)}
 	case m.said != Clean:

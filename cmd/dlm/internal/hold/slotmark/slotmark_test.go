@@ -17,12 +17,14 @@ const (
 	begins kind = "a nested command begins"
 	ends   kind = "a nested command ends"
 	signal kind = "a signal"
+	answer kind = "the cluster confirms"
 )
 
 type event struct {
 	Kind      kind
 	Statement Statement
 	Command   uint64
+	Why       string // of an answer
 }
 
 // history is the model. It has no state but the events, and reads the manual's rules off them.
@@ -65,13 +67,27 @@ func (h history) refusal(s Statement) error {
 func (h history) disables(e Ending) bool { return h.last(Disable) >= 0 || e.Disable != "" }
 
 func (h history) why(e Ending) string {
-	why := e.Disable
 	for _, said := range h {
 		if s := said.Statement; s.Mark == Disable && !s.Nested && s.Why != "" {
-			why = s.Why
+			return s.Why
 		}
 	}
-	return why
+	return e.Disable
+}
+
+// sent returns the reasons that dlm has sent to the cluster: one for each Disable.
+func (h history) sent() (reasons []string) {
+	for i, e := range h {
+		if e.Statement.Mark == Disable {
+			reasons = append(reasons, h[:i+1].why(Ending{}))
+		}
+	}
+	return reasons
+}
+
+// confirmed reports whether the cluster has confirmed the job's reason after the last Disable.
+func (h history) confirmed() bool {
+	return slices.Contains(h[h.last(Disable)+1:], event{Kind: answer, Why: h.why(Ending{})})
 }
 
 // saidClean returns the events after the job's last word, if that was Clean.
@@ -114,6 +130,9 @@ func runDrawnJob(t *rapid.T) {
 		if want := h.last(Disable) >= 0 || at >= 0 && h[at].Statement.Mark == Dirty; m.Soiled() != want {
 			t.Fatalf("after %+v, Soiled is %t", h, m.Soiled())
 		}
+		if m.Why() != h.why(Ending{}) {
+			t.Fatalf("after %+v, the reason to send is %q", h, m.Why())
+		}
 	}
 	e := Ending{Lost: rarely(t, "lost"), Outlived: rarely(t, "outlived")}
 	if rarely(t, "--disable-on-exit") {
@@ -127,7 +146,7 @@ func runDrawnJob(t *rapid.T) {
 
 // drawEvent tells the machine of an event, and returns it unless it changes nothing.
 func drawEvent(t *rapid.T, m *Machine, h history, id uint64) history {
-	e := event{Kind: rapid.SampledFrom([]kind{says, says, says, begins, ends, ends, signal}).Draw(t, "event")}
+	e := event{Kind: rapid.SampledFrom([]kind{says, says, says, begins, ends, ends, signal, answer, answer}).Draw(t, "event")}
 	switch e.Kind {
 	case says:
 		e.Statement = drawStatement(t)
@@ -149,13 +168,22 @@ func drawEvent(t *rapid.T, m *Machine, h history, id uint64) history {
 		}
 	case signal:
 		m.Signaled()
+	case answer: // to any of the requests, because answers may be late
+		if len(h.sent()) == 0 {
+			return nil
+		}
+		e.Why = rapid.SampledFrom(h.sent()).Draw(t, "reason")
+		m.Confirmed(e.Why)
 	}
 	return history{e}
 }
 
 func checkVerdict(t *rapid.T, h history, e Ending, got Verdict) {
 	want := Verdict{Disable: h.disables(e), Why: h.why(e)}
-	if later, ok := h.saidClean(); ok && !want.Disable {
+	if h.confirmed() && e.Disable == "" {
+		want = Verdict{Disabled: true}
+	}
+	if later, ok := h.saidClean(); ok && !h.disables(e) {
 		causes := h.causes(later, e)
 		want.Clean = !causes[Loss] && !causes[Outlived] && !causes[Signal] && !causes[NestedUse]
 		if !want.Clean && !got.Clean && !causes[got.Voided] {

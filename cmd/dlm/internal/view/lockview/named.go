@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
+	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 	"dlm/cmd/internal/human"
 	"dlm/internal/inventory"
@@ -54,4 +56,15 @@ func Matching(slots []client.Slot, selector string) (matches inventory.Set) {
 		}
 	}
 	return matches
+}
+
+// HasSlot reports whether ranges include a slot, which a user has given by its name or its number.
+func HasSlot(ranges []*dlmv1.SlotRange, slot string) bool {
+	number, err := strconv.ParseUint(slot, 10, 64)
+	return slices.ContainsFunc(ranges, func(r *dlmv1.SlotRange) bool {
+		if err != nil {
+			return r.GetNamed().GetName() == slot
+		}
+		return r.GetFirst() <= number && number-r.GetFirst() < r.GetCount()
+	})
 }
