@@ -16,7 +16,7 @@ func flagGroups() []help.FlagGroup {
 		{Title: "Input", Flags: []string{"data", "follow"}},
 		{Title: "Waiting", Flags: []string{"try", "wait", "conflict-exit-code", "quiet"}},
 		{Title: "Modes, semaphores and pools", Flags: []string{
-			"and", "shared", "exclusive", "permits", "pool", "select", "weight", "separate",
+			"and", "shared", "exclusive", "permits", "pool", "slot", "even-disabled", "select", "weight", "separate",
 		}},
 		{Title: "Load", Flags: []string{"workers", "sessions", "connections", "rate", "deadline", "locks", "bytes"}},
 		{Title: "Session and hold", Flags: []string{

@@ -27,7 +27,7 @@ func (f *jobFlags) checkSlotFlags(names []string) error {
 	case f.Selector != "" && len(names) > 1:
 		return exit.Usagef("--slot and --select take one pool, and commas separate the terms of --select; nest a 'dlm lock' for another lock")
 	case f.separate && f.Selector == "":
-		return exit.Usagef("--separate requires a --slot or --select that no slot of the enclosing 'dlm lock' matches")
+		return exit.Usagef("--separate requires a --select or --slot that no slot of the enclosing 'dlm lock' matches")
 	case len(f.disableOn) == 0:
 		return nil
 	case slices.Min(f.disableOn) < 0, slices.Max(f.disableOn) > maxExitCode:
