@@ -194,6 +194,7 @@ func TestWhoHadALock(t *testing.T) {
 	b.sees("#rows", "kept for another")
 	_, err := c.client.Revoke(t.Context(), "db")
 	check(t, err)
+	b.refresh()
 	b.sees("#rows", "blocked the lock for another")
 	b.hasHolders("cron") // and not "earlier cron"
 	b.visit("history?lock=gpus&slot=1")
@@ -233,6 +234,7 @@ func TestLongHistory(t *testing.T) {
 	const top = `document.querySelector("#rows tr").dataset.key`
 	b.Eval(`window.key = `+top, nil)
 	c.runMany("phones", 3, others...)
+	b.refresh()
 	b.sees("#toolbar", "Rows 251 to 350")
 	b.expect(`window.key === ` + top)
 
@@ -269,6 +271,7 @@ func TestLongHistory(t *testing.T) {
 	b.visit(question("phones", "pixel-1", emptySecond()))
 	b.hasHolders("hung")
 	c.post("locks/revoke", "phones", fields{"all": true, "now": true})
+	b.refresh()
 	b.sees("#rows", "lock revoked", "blocked the lock for another")
 	b.hasHolders("hung")
 	b.Screenshot("freed")

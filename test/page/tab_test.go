@@ -62,6 +62,12 @@ func (b tab) reload() {
 	b.loaded()
 }
 
+// refresh skips the pause between requests, which grows with the time that they take.
+func (b tab) refresh() {
+	b.T.Helper()
+	b.Eval(`document.dispatchEvent(new Event("visibilitychange"))`, nil)
+}
+
 // sees waits until an element has these texts, in this order.
 func (b tab) sees(selector string, texts ...string) {
 	b.T.Helper()

@@ -149,7 +149,7 @@ func TestHostileText(t *testing.T) {
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	c.applyNames("job", "pixel")
+	c.applyNames("job", "pixel", "spare")
 	c.run("previous", "job", fields{"selector": "name=pixel"})
 	emptySecond()
 	c.jobs("job", fields{"selector": "name=pixel"}, "first")
@@ -186,7 +186,7 @@ func TestFailover(t *testing.T) {
 	b.sees("#rows", began.Format(time.TimeOnly))
 	b.Screenshot("after-failover")
 	b.visit("pool/job")
-	b.Until(fmt.Sprintf(`document.querySelector("[data-title=Since] time")?.title.includes(%q)`, began.Format(time.TimeOnly)))
+	b.Until(fmt.Sprintf(`document.querySelector("[data-key=pixel] [data-title=Since] time")?.title.includes(%q)`, began.Format(time.TimeOnly)))
 	b.sees(`[data-key="History"]`, "since ", began.Format(time.TimeOnly))
 	b.Screenshot("after-failover-pool")
 }

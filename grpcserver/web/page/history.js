@@ -95,7 +95,13 @@ function freedBetween(before, now) {
 }
 
 /** @type {(problem: Content) => Rows<EndedHold>} */
-const refusal = (problem) => ({ items: [], more: false, summary: () => notice("amber", problem), foot: () => "" });
+const refusal = (problem) => ({
+  items: [],
+  more: false,
+  extent: "",
+  summary: () => notice("amber", problem),
+  foot: () => "",
+});
 
 /** @type {(losses: boolean) => List<EndedHold>["load"]} */
 const loader = (losses) => async (query, previous) => {
