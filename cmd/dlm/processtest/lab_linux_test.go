@@ -250,7 +250,8 @@ func TestSeparateHold(t *testing.T) {
 				dlm lock phones --select os=ios --separate -- echo both' 2>log & job=$!
 			until test -e held; do sleep 0.05; done
 			dlm lock phones --exclusive -q --label whole -- true & queued 1; touch go
-			until test -s log; do sleep 0.05; done; cat log; exits 1 grep 'dlm release' log
+			until grep -q deadlock log && grep -q 'behind whole' log; do sleep 0.05; done
+			cat log; exits 1 grep 'dlm release' log
 			dlm locks --deadlock
 			kill $!; wait $job`, []string{"may be a deadlock", ": behind whole", "queued behind whole", "both"}},
 		"a loss or a signal": {`

@@ -63,7 +63,7 @@ func (p *progress) run(ctx context.Context) {
 	defer p.line.Clear()
 	began := time.Now()
 	pause, interval, logged := p.firstPause(), firstLogInterval, ""
-	for first := true; ; first = false {
+	for warned := false; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -74,9 +74,9 @@ func (p *progress) run(ctx context.Context) {
 			return
 		}
 		waited, cause := time.Since(began), s.describe(withoutSpans)
-		if own := s.holdOf(p.script); first && own != nil {
+		if own := s.holdOf(p.script); own != nil && !warned {
 			p.warnOfOwnHold(s, own)
-			logged = cause
+			logged, warned = cause, true
 		}
 		switch {
 		case p.onTerminal:
