@@ -136,7 +136,7 @@ func TestReservationOutlastsAKilledJob(t *testing.T) {
 func TestForgottenReservationEnds(t *testing.T) {
 	testsize.Slow(t)
 	t.Parallel()
-	r := reserve(t, 1, strings.NewReplacer("./test", "sh -c './test; dlm renew --hold-limit 1s; exec sleep 3600'"))
+	r := reserve(t, 1, strings.NewReplacer("./test", "sh -c './test; dlm renew --hold-limit 14s; exec sleep 3600'"))
 	r.shell.work.end(0)
 	r.wantReleased(true)
 	if !r.shell.runner.failed {

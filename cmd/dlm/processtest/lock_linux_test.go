@@ -64,7 +64,7 @@ func TestSignalsReachTheGroup(t *testing.T) {
 func TestLeftovers(t *testing.T) {
 	t.Parallel()
 	const files = `echo 'trap "touch termed; exit" TERM; touch ready; until test -e finish; do sleep 0.02; done; touch done' >work
-		named() { until grep -q 'pass --linger' said; do sleep 0.05; done; }
+		named() { until grep -q 'pass --leave-running' said; do sleep 0.05; done; }
 		set -e; : >said
 		`
 	for name, c := range map[string]struct{ script, want string }{
@@ -89,6 +89,11 @@ func TestLeftovers(t *testing.T) {
 		"--linger stops helpers quietly": {`
 			dlm lock a --ttl 1h --linger 0 -- sh -c 'sh work & until test -e ready; do sleep 0.02; done' 2>said
 			exits 1 grep dlm: said; ls termed`, "termed"},
+		"a well-known helper is a daemon, also for nested commands": {`
+			cp "$(command -v sh)" git; mkfifo never; echo 'echo >>ready; read x <never; touch done' >credential-cache--daemon
+			export start='./git credential-cache--daemon >/dev/null 2>&1 & until test -s ready; do sleep 0.02; done; rm ready'
+			dlm lock a --ttl 1h -- sh -c 'dlm lock a -- sh -c "$start"; dlm lock a -- echo next'
+			echo >never; until test -e done; do sleep 0.02; done`, "next"},
 		"--linger contradicts --leave-running": {`exits 2 dlm lock a --linger 1s --leave-running -- true`, "pass one of them"},
 	} {
 		t.Run(name, func(t *testing.T) {

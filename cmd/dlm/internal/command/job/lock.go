@@ -32,15 +32,16 @@ import (
 // jobFlags are the flags of `dlm lock`.
 type jobFlags struct {
 	acquiring.Flags
-	killAfter     time.Duration
-	linger        time.Duration
-	leavesHelpers bool // --linger is given
-	leaveRunning  bool // --leave-running
-	spareDaemons  bool // --spare-daemons
-	conflictCode  uint8
-	disableOn     []int    // --disable-on-exit
-	and           []string // --and
-	separate      bool     // --separate
+	killAfter      time.Duration
+	killAfterGiven bool
+	linger         time.Duration
+	leavesHelpers  bool // --linger is given
+	leaveRunning   bool // --leave-running
+	spareDaemons   bool // --spare-daemons
+	conflictCode   uint8
+	disableOn      []int    // --disable-on-exit
+	and            []string // --and
+	separate       bool     // --separate
 }
 
 // NewLock returns the command `dlm lock`. By the time that the command runs, *typed must hold dlm's
@@ -70,7 +71,7 @@ lists all variables. The slots are released as dirty, unless COMMAND runs 'dlm m
 
 The job is COMMAND and all its descendants except daemons (setsid), even those started with nohup. The
 lock lasts until the job has ended. After a success, dlm waits up to 10 minutes for the processes that
-COMMAND has left, and then stops them and exits with 1. If they are only helpers, pass --linger: it sets
+COMMAND has left, and then stops them and exits with 1. If they are only its own helpers, pass --linger: it sets
 that time, and keeps the exit code. After a failure or a signal, dlm stops them without that wait.
 Daemons continue without the lock, and must use the fencing token. The command-line guide (docs/cli.md) says
 which process gets which signal, and when.
@@ -116,6 +117,10 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.`
 			if err == nil {
 				err = f.checkSlotFlags(names)
 			}
+			f.killAfterGiven = cmd.Flags().Changed("kill-after")
+			if err == nil {
+				err = f.checkKillAfter(f.HoldLimit)
+			}
 			if err == nil && f.leaveRunning && cmd.Flags().Changed("linger") {
 				err = exit.Usagef("--linger stops background processes, and --leave-running spares them; pass one of them")
 			}
@@ -142,7 +147,7 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.`
 	cmd.Flags().Var(cmdline.Duration(&f.AtLeast), "at-least",
 		"keep the lock this long, even if COMMAND has exited")
 	cmd.Flags().Var(cmdline.PositiveDuration(&f.killAfter), "kill-after",
-		"time from SIGTERM to SIGKILL; applies to a cancelled or revoked job; the lease limits it after a revocation")
+		"time from SIGTERM to SIGKILL; applies to a cancelled or revoked job, and if given, before a hold limit; the lease limits it after a revocation")
 	cmd.Flags().Var(cmdline.Duration(&f.linger), "linger",
 		"time for background processes to end; it counts from COMMAND's success, whose exit code is then kept")
 	cmd.Flags().BoolVar(&f.leaveRunning, "leave-running", false,
@@ -290,8 +295,17 @@ func runLock(
 		return err
 	}
 	defer tokenFile.Remove()
-	nested := supervise.NewNested()
-	sockets, err := enclosing.Listen(locks, f.entry(0), nested)
+	command := supervise.Command{
+		Path: path, Args: argv, Locks: locks, HoldLimit: f.HoldLimit,
+		KillAfter: f.killAfter, KillAfterIsExplicit: f.killAfterGiven, Linger: f.linger, LeavesHelpers: f.leavesHelpers,
+		LeaveRunning: f.leaveRunning, SpareDaemons: f.spareDaemons,
+		Nested: supervise.NewNested(), Signals: signals, Stderr: stdio.Stderr, Explain: lossReason,
+	}
+	stopTime := command.StopTime()
+	sockets, err := enclosing.Listen(locks, f.entry(0), enclosing.Job{
+		Nested:     command.Nested,
+		CheckLimit: func(limit time.Duration) error { return f.checkNewLimit(limit, stopTime) },
+	})
 	if err != nil {
 		finish(locks, client.Outcome{End: client.NotStarted})
 		return err
@@ -309,13 +323,9 @@ func runLock(
 	if f.AtLeast > 0 {
 		left.session = 0 // a close would cut the minimum hold time short, and an expiry does not
 	}
-	result, err := supervise.Run(supervise.Command{
-		Path: path, Args: argv, Env: env,
-		Locks: locks, HoldLimit: f.HoldLimit, KillAfter: f.killAfter, LeaveRunning: f.leaveRunning,
-		Linger: f.linger, LeavesHelpers: f.leavesHelpers, SpareDaemons: f.spareDaemons, Nested: nested,
-		Signals: signals, OnSignal: sockets.Signaled, WatchdogEnv: left.environment(),
-		Stderr: stdio.Stderr, Explain: lossReason,
-	})
+	command.Env, command.OnSignal, command.WatchdogEnv = env, sockets.Signaled, left.environment()
+	f.announceStop(g, stopTime)
+	result, err := supervise.Run(command)
 	sockets.Close() // before the release, which may be slow: a dlm killed then must leave no socket
 	tokenFile.Remove()
 	code, lost := result.Code, result.Lost

@@ -42,7 +42,8 @@ that was running at the time of the revocation expires.
 ` + sessionHelp + `
 
 Inside 'dlm lock', the session is renewed automatically. There this command restarts the hold limit
-even without --hold-limit, using its original duration.`,
+even without --hold-limit, using its original duration. It exits with 2 for a limit that is too short to
+both work and stop in: under 10 s at the default TTL, or under twice an explicit --kill-after.`,
 		Example: `  dlm renew
   dlm renew nightly --session 3933610794022698 --token 3652135817330689
   dlm renew --hold-limit 5m

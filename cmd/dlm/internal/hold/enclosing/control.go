@@ -83,6 +83,15 @@ func ExceededLimit(err error) uint64 {
 	return 0
 }
 
+// Job is what a control socket needs of the job that it serves.
+type Job struct {
+	// Nested adds the commands that the gate (see gate.go) admits to the job, so that the lock is held
+	// until they have ended.
+	Nested *supervise.Nested
+	// CheckLimit returns an error for a hold limit that is too short for the job.
+	CheckLimit func(time.Duration) error
+}
+
 // Socket is the server side of the control socket, for one lock.
 type Socket struct {
 	l     *client.Lock
@@ -91,9 +100,7 @@ type Socket struct {
 	gate  gate
 	order requestOrder
 	marks marks
-	// nested adds the commands that the gate (see gate.go) admits to the job, so that the lock is held
-	// until they have ended.
-	nested *supervise.Nested
+	job   Job
 	// numbersSlots is set once an exclusive hold treats its lock as a plain semaphore, not a pool. The
 	// gate then numbers the slots of nested commands itself.
 	numbersSlots atomic.Bool
@@ -101,9 +108,9 @@ type Socket struct {
 
 // listenControl opens a control socket that accepts only this user and root. held says how the lock is
 // held.
-func listenControl(l *client.Lock, held Entry, nested *supervise.Nested) (*Socket, error) {
+func listenControl(l *client.Lock, held Entry, job Job) (*Socket, error) {
 	outer := admitted{Entry: held, slots: l.Slots(), named: l.NamedSlots(), lendable: l.NamedSlots()}
-	s := &Socket{l: l, nested: nested, gate: gate{lock: l.Name(), outer: outer}}
+	s := &Socket{l: l, job: job, gate: gate{lock: l.Name(), outer: outer}}
 	parents := []string{os.Getenv("XDG_RUNTIME_DIR"), os.TempDir()}
 	if abstractSockets {
 		var random [16]byte
@@ -246,6 +253,9 @@ func (s *Socket) run(ctx context.Context, req Request) (offset uint64, err error
 	case "delete":
 		return 0, s.l.Delete(ctx, req.File)
 	case "renew":
+		if err := s.job.CheckLimit(req.Limit); err != nil {
+			return 0, err
+		}
 		return 0, s.l.Renew(ctx, req.Limit)
 	case "value":
 		return 0, s.l.SetValue(ctx, req.Data)
@@ -278,7 +288,7 @@ func (s *Socket) enter(ctx context.Context, conn net.Conn, req Request, pid int)
 		return
 	}
 	defer s.gate.leave(id)
-	step, ok := s.nested.Enter(pid, req.Socket)
+	step, ok := s.job.Nested.Enter(pid, req.Socket)
 	if !ok {
 		return
 	}
@@ -362,9 +372,9 @@ func (c *Client) Close() { _ = c.Conn.Close() }
 // Sockets has one socket for each lock.
 type Sockets []*Socket
 
-func Listen(locks []*client.Lock, held Entry, nested *supervise.Nested) (all Sockets, err error) {
+func Listen(locks []*client.Lock, held Entry, job Job) (all Sockets, err error) {
 	for _, l := range locks {
-		socket, err := listenControl(l, held, nested)
+		socket, err := listenControl(l, held, job)
 		if err != nil {
 			all.Close()
 			return nil, err

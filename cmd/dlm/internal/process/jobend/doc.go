@@ -21,9 +21,10 @@
 // success, and only a moment after a failure.
 //
 // A daemon is a descendant outside the job's sessions. Those are dlm's session, the command's, and any
-// that `su -c` has made for the command or for a part of the job that still runs. A nested `dlm lock` of
-// the same lock belongs to the job in every phase, with the descendants in its session. If it is a
-// daemon, it is no leftover, and may take as long as it likes.
+// that `su -c` has made for the command or for a part of the job that still runs. A few well-known
+// helpers are daemons in any session (see helpers.go). A nested `dlm lock` of the same lock belongs to
+// the job in every phase, with the descendants in its session. If it is a daemon, it is no leftover, and
+// may take as long as it likes.
 //
 // SIGTERM goes to whole process groups, and to each at most once. So a process that a signal handler
 // starts gets none. A group other than the command's gets it when its parent has exited, or

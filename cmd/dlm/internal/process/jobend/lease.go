@@ -23,6 +23,9 @@ const (
 	Expired
 	// TakenOver: another process has attached to the lock's session.
 	TakenOver
+	// LimitAhead: the hold limit leaves just the time for Config.KillAfter. Renewals go on meanwhile,
+	// because that time may exceed a lease.
+	LimitAhead
 )
 
 // Deadlines say when a job whose lease is not renewed gets SIGTERM and SIGKILL.
@@ -35,12 +38,26 @@ type lease struct {
 	// revocation before it learns of any later renewal, so the server blocks a revoked lock at least
 	// until this time.
 	end time.Duration
+	// limitEnd is when the hold limit expires, or never. Unlike end, it may be more than a TTL away.
+	limitEnd time.Duration
+}
+
+// termMargin and killMargin are how long before the end of a lease the job gets SIGTERM and SIGKILL.
+func termMargin(span time.Duration) time.Duration { return min(span/4, 10*time.Second) }
+func killMargin(span time.Duration) time.Duration { return min(span/20, 2*time.Second) }
+
+// StopTime returns how long before its hold limit a job gets SIGTERM.
+func (c Config) StopTime() time.Duration {
+	if !c.KillAfterIsExplicit {
+		return termMargin(c.Span)
+	}
+	return max(termMargin(c.Span), min(c.KillAfter, never/2)+killMargin(c.Span))
 }
 
 func (l lease) deadlines() Deadlines {
 	return Deadlines{
-		Term: max(l.end-min(l.span/4, 10*time.Second), 1),
-		Kill: max(l.end-min(l.span/20, 2*time.Second), 1),
+		Term: max(l.end-termMargin(l.span), 1),
+		Kill: max(l.end-killMargin(l.span), 1),
 	}
 }
 
@@ -52,6 +69,8 @@ func (l lease) killAfterLoss(now time.Duration, why Cause, killAfter time.Durati
 		return min(latest, now+min(killAfter, l.span)) // the inner minimum prevents an overflow
 	case Expired:
 		return min(latest, now)
+	case LimitAhead:
+		return min(latest, now+min(killAfter, never/2))
 	case TakenOver:
 		return min(latest, now+takeoverGrace)
 	}

@@ -21,6 +21,8 @@ type Process struct {
 	Parent, Group, Session int
 	// Watchdog: it is the watchdog of a nested `dlm lock` of another lock.
 	Watchdog bool
+	// Helper is set for a well-known helper.
+	Helper Helper
 	// Ignored are the signals that it ignores.
 	Ignored SignalSet
 	// Foreign: it belongs to another user, so signals do not reach it.
@@ -45,6 +47,8 @@ type Config struct {
 	Span time.Duration
 	// KillAfter is the time for processes to stop after a cancellation or a revocation.
 	KillAfter time.Duration
+	// KillAfterIsExplicit: the user has chosen KillAfter, so the job gets that time before a hold limit too.
+	KillAfterIsExplicit bool
 	// Linger is the time for leftovers after a success.
 	Linger time.Duration
 	// LeavesHelpers: the user has said that the leftovers are only helpers, so stopping them does not
@@ -78,6 +82,7 @@ type Machine struct {
 
 	phase         phase
 	began, killAt time.Duration // of that phase
+	stillRenewed  bool          // LimitAhead is the only cause of the loss so far
 
 	// The termination signals that dlm or the command's group has received:
 	gotTerm, gotOther bool
@@ -98,34 +103,53 @@ type Machine struct {
 // New returns the machine for a job whose lease ends at the given time.
 func New(cfg Config, leaseEnd time.Duration) *Machine {
 	return &Machine{
-		cfg: cfg, lease: lease{span: cfg.Span, end: leaseEnd}, killAt: never,
-		members: members{nested: map[ID]bool{}, attached: map[ID]int{}, groups: map[int]bool{}},
+		cfg: cfg, lease: lease{span: cfg.Span, end: leaseEnd, limitEnd: never}, killAt: never,
+		members: members{nested: map[ID]bool{}, attached: map[ID]int{}, groups: map[int]bool{}, helpers: map[int]bool{}},
 		su:      newSuSessions(),
-		terms:   terms{processes: map[ID]bool{}, groups: map[int]bool{}, forwarded: map[int]bool{}},
+		terms:   terms{processes: map[ID]bool{}, groups: map[int]bool{}, forwarded: map[int]bool{}, hungUp: map[ID]bool{}},
 	}
 }
 
 // Started reports the command's process ID.
 func (m *Machine) Started(pid int) { m.command = pid }
 
-// Renewed reports a new end of the lease. It has no effect after a loss.
+// FollowsLease reports whether renewals still move the deadlines.
+func (m *Machine) FollowsLease() bool { return m.phase != lost || m.stillRenewed }
+
+// Renewed reports a new end of the lease. It has no effect unless FollowsLease.
 func (m *Machine) Renewed(end time.Duration) {
-	if m.phase != lost {
+	if m.FollowsLease() {
 		m.lease.end = end
+	}
+	if m.stillRenewed {
+		m.killAt = m.lease.killAfterLoss(m.began, LimitAhead, m.cfg.KillAfter)
 	}
 }
 
-// LeaseEnd returns the end of the lease as last reported before any loss.
+// Limited reports when the hold limit expires.
+func (m *Machine) Limited(end time.Duration) { m.lease.limitEnd = end }
+
+// LeaseEnd returns the end of the lease as last reported while FollowsLease.
 func (m *Machine) LeaseEnd() time.Duration { return m.lease.end }
 
-// Expiring reports whether the lease is so near its end that the caller must call Lose.
-func (m *Machine) Expiring(now time.Duration) bool {
-	return m.phase != lost && now >= m.lease.deadlines().Term
+// Expiring reports whether the lease or the hold limit is so near its end that the caller must call Lose,
+// and with which cause.
+func (m *Machine) Expiring(now time.Duration) (why Cause, due bool) {
+	if now >= m.lease.deadlines().Term {
+		return LeaseNear, m.phase != lost
+	}
+	return LimitAhead, m.phase != lost && now >= m.stopDue()
+}
+
+// stopDue returns when Expiring becomes true.
+func (m *Machine) stopDue() time.Duration {
+	return min(m.lease.deadlines().Term, m.lease.limitEnd-m.cfg.StopTime())
 }
 
 // Lose begins to stop the job, and returns when it gets SIGKILL. A further loss can only bring that
 // forward.
 func (m *Machine) Lose(now time.Duration, why Cause) (killAt time.Duration) {
+	m.stillRenewed = why == LimitAhead && m.FollowsLease()
 	m.TakeOver(now, m.lease.killAfterLoss(now, why, m.cfg.KillAfter))
 	return m.killAt
 }
@@ -278,6 +302,7 @@ func (m *Machine) Step(now time.Duration, processes []Process) Decision {
 		m.awaitLeftovers(now, job, &d)
 	default:
 		d.Signals = append(d.Signals, m.dueTerms(now, t, job)...)
+		d.Signals = append(d.Signals, m.dueHangups(job)...)
 	}
 	return d
 }
@@ -307,7 +332,7 @@ const (
 )
 
 func (m *Machine) wake(now time.Duration) time.Duration {
-	at := m.lease.deadlines().Term
+	at := m.stopDue()
 	if m.phase == lost {
 		at = never
 	}

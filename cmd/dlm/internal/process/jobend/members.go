@@ -51,6 +51,7 @@ type members struct {
 	nested   map[ID]bool  // the commands of nested `dlm lock`s of the same lock
 	attached map[ID]int   // their descendants, each with the session that it must stay in to count
 	groups   map[int]bool // the process groups that a member of the job leads or has led
+	helpers  map[int]bool // the process groups in which a helper has been seen
 }
 
 func (s *members) isNested(p Process) bool { return s.nested[p.ID] }
@@ -74,12 +75,18 @@ func (s *members) update(t table, inScope func(Process) bool) {
 		if p.PID == p.Group && inScope(p) {
 			s.groups[p.Group] = true
 		}
+		if p.Helper != NoHelper {
+			s.helpers[p.Group] = true
+		}
 	}
 }
 
 // inSession reports whether p is in one of the job's sessions, and so is not a daemon. The command may
 // have made a session of its own.
 func (m *Machine) inSession(p Process) bool {
+	if m.isIdleHelper(p) {
+		return false
+	}
 	return p.Session == m.cfg.Session || m.command != 0 && p.Session == m.command || m.su.has(p)
 }
 

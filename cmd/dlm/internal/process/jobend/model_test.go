@@ -35,7 +35,8 @@ type proc struct {
 	stopsWith        Exit // a handler may exit with any code
 	nested           bool // it runs under a nested dlm of the same lock
 	entered          bool // it is that dlm's command
-	terms            int
+	terms, hangups   int
+	idleSince        time.Duration // when an interactive shell last had a child, or had no cause to end
 }
 
 // ending is a row of the manual's table.
@@ -114,6 +115,7 @@ func (w *world) fork(parent *proc) {
 		},
 		stopsWith: rapid.SampledFrom([]Exit{Stopped, Success, Failure}).Draw(w.t, "exit after a signal"),
 		stopTime:  rapid.SampledFrom(stopTimes).Draw(w.t, "stop time"), exitAt: never, nested: parent.nested,
+		idleSince: w.now,
 	})
 }
 
@@ -193,7 +195,7 @@ func (w *world) act() {
 	p := w.procs[rapid.IntRange(0, len(w.procs)-1).Draw(w.t, "process")]
 	leads := slices.ContainsFunc(w.procs, func(q *proc) bool { return q.Group == p.PID })
 	childless := !slices.ContainsFunc(w.procs, func(q *proc) bool { return q.Parent == p.PID })
-	switch rapid.SampledFrom([]string{"fork", "fork", "fork", "setpgid", "setsid", "join", "nest", "exit"}).Draw(w.t, "action") {
+	switch rapid.SampledFrom([]string{"fork", "fork", "fork", "fork", "setpgid", "setsid", "join", "nest", "helper", "shell", "exit"}).Draw(w.t, "action") {
 	case "fork":
 		w.fork(p)
 	case "setpgid":
@@ -212,6 +214,12 @@ func (w *world) act() {
 			w.record(func(m *Machine) { m.Entered(p.ID) })
 			w.m.Entered(p.ID)
 		}
+	case "helper":
+		w.fork(p)
+		w.find(w.lastPID).Helper = rapid.SampledFrom([]Helper{Idle, BuildNode}).Draw(w.t, "helper")
+	case "shell":
+		p.Group, p.stopTime, p.idleSince = p.PID, never, w.now
+		p.Ignored |= terminalAccess
 	case "exit":
 		w.exit(p, w.drawExit())
 	}
@@ -283,14 +291,37 @@ func (w *world) beginToStop(p *proc) {
 	}
 }
 
-func (p *proc) isDaemon() bool { return p.Session != callerPID && p.Session != commandPID }
+func (w *world) isDaemon(p *proc) bool {
+	success := w.succeeded && w.want == Uncut && w.ending != loss
+	return p.Session != callerPID && p.Session != commandPID || p.Helper == Idle || p.Helper == BuildNode && success
+}
 
-func (w *world) isLeftover(p *proc) bool { return !p.isDaemon() && !w.cfg.LeaveRunning }
+func (w *world) isLeftover(p *proc) bool { return !w.isDaemon(p) && !w.cfg.LeaveRunning }
+
+// isShellToEnd reports whether p is an interactive shell that must not wait for SIGKILL.
+func (w *world) isShellToEnd(p *proc) bool {
+	return w.ending == loss && p.Ignored&terminalAccess != 0 && p.Group == p.PID && !w.isDaemon(p) && p.hangups == 0
+}
+
+func (w *world) hasChildInJob(p *proc) bool {
+	return slices.ContainsFunc(w.procs, func(q *proc) bool { return q.Parent == p.PID && w.inJob(q) })
+}
+
+func (w *world) checkShells() {
+	for _, p := range w.procs {
+		if !w.isShellToEnd(p) || w.hasChildInJob(p) {
+			p.idleSince = w.now
+		}
+		if w.now > p.idleSince+time.Second {
+			w.fatalf("the idle shell %+v still accepts commands", *p)
+		}
+	}
+}
 
 // inJob is the second column of the table. Only a loss changes it.
 func (w *world) inJob(p *proc) bool {
 	if w.ending == loss {
-		return p.entered || !p.isDaemon() || !w.cfg.SpareDaemons
+		return p.entered || !w.isDaemon(p) || !w.cfg.SpareDaemons
 	}
 	return p.entered || w.isLeftover(p)
 }
@@ -313,6 +344,7 @@ func (w *world) advance(d time.Duration) {
 		if w.now >= w.wake {
 			w.step()
 		}
+		w.checkShells()
 		if w.now >= w.killAt && w.ending > normalExit && slices.ContainsFunc(w.procs, w.inJob) {
 			w.fatalf("the job has outlived its deadline")
 		}
@@ -348,7 +380,7 @@ func (w *world) step() {
 			w.forwardedTo = append(w.forwardedTo, s.Group)
 		}
 		for _, id := range append(s.Termed, ID{}) {
-			if !s.Kill {
+			if !s.Kill && !s.Hangup {
 				w.record(func(m *Machine) { m.Termed(s.Group, id) })
 			}
 		}
@@ -379,6 +411,14 @@ func (w *world) deliver(s Signal, p *proc) {
 		}
 		return
 	}
+	if s.Hangup {
+		if !w.isShellToEnd(p) || w.hasChildInJob(p) {
+			w.fatalf("%+v gets a SIGHUP that is needless, or cuts the cleanup of a job short", *p)
+		}
+		p.hangups++
+		p.exitAt = w.now + 300*time.Millisecond
+		return
+	}
 	if p.terms++; p.terms > 1 {
 		w.fatalf("%+v gets a second SIGTERM", *p)
 	}
@@ -393,7 +433,7 @@ func (w *world) deliver(s Signal, p *proc) {
 func (w *world) checkTimeBeforeTerm(p *proc) {
 	waited := w.now - w.endingAt
 	parent := w.find(p.Parent)
-	if parent != nil && w.inJob(parent) && parent.Group != p.Group && p.Group != watchdogPID {
+	if parent != nil && w.inJob(parent) && !w.isShellToEnd(parent) && parent.Group != p.Group && p.Group != watchdogPID {
 		if waited < min(w.killAt-w.endingAt, w.cfg.KillAfter)/2 {
 			w.fatalf("the parent of %+v has had no time to stop it", *p)
 		}

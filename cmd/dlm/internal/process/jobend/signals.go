@@ -8,9 +8,9 @@ import (
 // This file decides which processes get SIGTERM and SIGKILL, and when; doc.go states the rules. dlm and
 // its watchdog process each run a Machine, and "the other Machine" is the one in the other process.
 
-// Signal is SIGTERM or SIGKILL for a process group or for one process.
+// Signal is SIGTERM, SIGKILL or SIGHUP for a process group or for one process.
 type Signal struct {
-	Kill bool
+	Kill, Hangup bool
 	// Group is the group of the recipients. If PID is not 0, only that process gets the signal.
 	Group, PID int
 	// Termed are the known recipients of a SIGTERM. The caller passes them to the other Machine.
@@ -28,6 +28,8 @@ type terms struct {
 	forwarded map[int]bool
 	// own: this machine has terminated the command's group, and not merely forwarded a signal.
 	own bool
+	// hungUp are the interactive shells that have received SIGHUP.
+	hungUp map[ID]bool
 	// earlier are the processes that existed when the phase began. Later ones are assumed to be cleaning
 	// up, and get no SIGTERM while their parent runs.
 	earlier map[ID]bool
@@ -138,7 +140,7 @@ func (m *Machine) termDue(t table, group int) time.Duration {
 	members := t.group(group)
 	hasParent := func(p Process) bool {
 		parent, ok := t.byPID[p.Parent]
-		return ok && parent.Group != group && m.inScope(parent)
+		return ok && parent.Group != group && m.inScope(parent) && !m.awaitsHangup(parent)
 	}
 	switch {
 	case some(members, m.su.isBecomingDaemon):
@@ -187,9 +189,6 @@ func (m *Machine) halfway() time.Duration {
 // Killing reports whether the job's time is up.
 func (m *Machine) Killing(now time.Duration) bool { return now >= m.killAt }
 
-// Kill returns the signals for a process while Killing. The caller may use it as soon as it finds a
-// process, because one that forks and exits can be faster than a whole table is read.
-//
 // Kill returns the SIGKILLs for a process. It is valid only once Killing reports true. The caller may
 // use it as soon as it finds a process, because one that keeps forking and exiting can outrun a read of
 // all processes.
@@ -199,7 +198,8 @@ func (m *Machine) Kill(p Process) []Signal {
 	}
 	one := Signal{Kill: true, Group: p.Group, PID: p.PID}
 	mayShareGroup := m.members.belongsToNested(p) && !m.members.groups[p.Group]
-	if p.Group == m.cfg.Group || !m.ownsGroup(p) || mayShareGroup {
+	sparesHelper := m.members.helpers[p.Group] && (m.phase != lost || m.cfg.SpareDaemons)
+	if p.Group == m.cfg.Group || !m.ownsGroup(p) || mayShareGroup || sparesHelper {
 		return []Signal{one}
 	}
 	return []Signal{{Kill: true, Group: p.Group}, one}

@@ -57,14 +57,8 @@ func Run(c Command) (Result, error) {
 		return Result{Code: NotRun, Lost: Loss(c.Locks)}, nil
 	}
 	l := c.Locks[len(c.Locks)-1]
-	j := &job{Command: c, duplicates: newDuplicates(), span: l.Session().TTL(), l: l}
-	if c.HoldLimit > 0 {
-		j.span = min(j.span, c.HoldLimit)
-	}
-	cfg := jobend.Config{
-		Span: j.span, KillAfter: c.KillAfter, Linger: c.Linger, LeavesHelpers: c.LeavesHelpers,
-		LeaveRunning: c.LeaveRunning, SpareDaemons: c.SpareDaemons,
-	}
+	cfg := c.config()
+	j := &job{Command: c, duplicates: newDuplicates(), span: cfg.Span, l: l}
 	cfg.NamesSu = slices.ContainsFunc(c.Args, func(word string) bool { return isSu(filepath.Base(word)) })
 	journal, err := newJournalFile()
 	if err != nil {
@@ -273,7 +267,7 @@ func (j *job) onLockLost() {
 	j.losses = nil
 	cause := causeOf(j.l.Err())
 	left := j.lose(j.l.Err(), cause)
-	if cause == jobend.Revoked && left < j.KillAfter && j.KillAfter != DefaultKillAfter {
+	if cause == jobend.Revoked && left < j.KillAfter && j.KillAfterIsExplicit {
 		fmt.Fprintf(j.Stderr,
 			"dlm: the lease leaves the command only %s to stop; --kill-after %s needs a longer --ttl\n",
 			human.Span(left), human.Duration(j.KillAfter))
@@ -306,20 +300,24 @@ func (j *job) checkLocks() {
 // checkLease passes the latest end of the lease on to the state machine and the watchdog. If that end is
 // near, it begins to terminate the job.
 func (j *job) checkLease() {
-	if end, held := leaseEnd(j.Locks); held && j.lost == nil {
+	if end, held := leaseEnd(j.Locks); held && j.machine.FollowsLease() {
 		j.machine.Renewed(end)
 		if err := j.watchdog.send(j.machine.WatchdogDeadlines()); err != nil && j.child != 0 {
 			j.warnWatchdogGone()
 		}
 	}
-	if j.machine.Expiring(steady.Now()) {
-		j.lose(j.expiryReason(), jobend.LeaseNear)
+	if j.KillAfterIsExplicit {
+		j.machine.Limited(holdLimitEnd(j.Locks))
+	}
+	if cause, due := j.machine.Expiring(steady.Now()); due {
+		j.lose(j.expiryReason(cause), cause)
 	}
 }
 
 // expiryReason says whether the session's lease or the hold limit is about to expire.
-func (j *job) expiryReason() error {
-	if end, lives := j.l.Session().LeaseEnd(); lives && end > j.machine.LeaseEnd() {
+func (j *job) expiryReason(cause jobend.Cause) error {
+	end, lives := j.l.Session().LeaseEnd()
+	if cause == jobend.LimitAhead || lives && end > j.machine.LeaseEnd() {
 		return ErrHoldLimitNear
 	}
 	return ErrLeaseNear

@@ -2,6 +2,7 @@ package supervise
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"dlm/client"
@@ -19,6 +20,17 @@ func leaseEnd(locks []*client.Lock) (first time.Duration, held bool) {
 		}
 	}
 	return first, true
+}
+
+// holdLimitEnd returns when the first of the locks' hold limits expires, which may be never.
+func holdLimitEnd(locks []*client.Lock) time.Duration {
+	first := time.Duration(math.MaxInt64)
+	for _, l := range locks {
+		if end, limited := l.HoldLimitEnd(); limited {
+			first = min(first, end)
+		}
+	}
+	return first
 }
 
 // Loss returns the error of a lost lock, or nil if all are held.

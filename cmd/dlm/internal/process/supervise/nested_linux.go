@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"dlm/cmd/dlm/internal/process/jobend"
 )
 
 // watchLeftovers must be called while the command of a nested `dlm lock` still runs. It returns a
@@ -45,7 +47,7 @@ func (l *leftovers) remain() bool {
 
 func (l *leftovers) lastRemains() bool {
 	session, err := unix.Getsid(l.pid)
-	if l.pid == 0 || err != nil || session != l.session {
+	if l.pid == 0 || err != nil || session != l.session || isIdleHelper(l.pid) {
 		return false
 	}
 	target, _ := os.Readlink(l.descriptor)
@@ -68,7 +70,7 @@ func (l *leftovers) search(sessions []int) bool {
 				continue
 			}
 			complete = false
-			if l.mayHaveSocket(pid) {
+			if l.mayHaveSocket(pid) && !isIdleHelper(pid) {
 				l.pid, l.session = pid, session
 				return true
 			}
@@ -78,6 +80,11 @@ func (l *leftovers) search(sessions []int) bool {
 		}
 	}
 	return true
+}
+
+func isIdleHelper(pid int) bool {
+	p, _ := stat(pid)
+	return p.program().Helper() == jobend.Idle
 }
 
 func (l *leftovers) mayHaveSocket(pid int) bool {

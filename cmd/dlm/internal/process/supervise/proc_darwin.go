@@ -1,8 +1,9 @@
 package supervise
 
 import (
-	"bytes"
 	"os"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -39,9 +40,21 @@ func identify(pid int) (id jobend.ID, alive bool) {
 	return idOf(p), p.Proc.P_stat != zombie
 }
 
-func isWatchdog(pid int) bool {
+func isWatchdog(pid int) bool { return slices.Contains(arguments(pid), WatchdogVerb) }
+
+// arguments returns a process's arguments, among its path and its variables.
+func arguments(pid int) []string {
 	args, _ := unix.SysctlRaw("kern.procargs2", pid)
-	return bytes.Contains(args, []byte("\x00"+WatchdogVerb+"\x00"))
+	return strings.Split(string(args), "\x00")
+}
+
+// programOf cannot see other processes' descriptors, so any `ssh -W` counts as a proxy.
+func programOf(p *unix.KinfoProc) jobend.Program {
+	return jobend.Program{
+		Name:   unix.ByteSliceToString(p.Proc.P_comm[:]),
+		Args:   func() []string { return arguments(int(p.Proc.P_pid)) },
+		Relays: func() bool { return true },
+	}
 }
 
 // hasResumed reports whether a process that had stopped is known to be stopped no longer.

@@ -39,8 +39,29 @@ func isWatchdog(pid int) bool {
 	if name != "exe" && !strings.HasPrefix(name, "dlm") { // under an emulator, the name may be dlm's own
 		return false
 	}
+	args := arguments(pid)
+	return len(args) > 1 && args[len(args)-1] == WatchdogVerb
+}
+
+func arguments(pid int) []string {
 	args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	return strings.HasSuffix(string(args), "\x00"+WatchdogVerb+"\x00")
+	return strings.Split(strings.TrimSuffix(string(args), "\x00"), "\x00")
+}
+
+// descriptor returns what a process has open under a number, such as a path or "pipe:[INODE]", or "".
+func descriptor(pid, fd int) string {
+	target, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd))
+	return target
+}
+
+func isPipe(target string) bool { return strings.HasPrefix(target, "pipe:") }
+
+func (p process) program() jobend.Program {
+	return jobend.Program{
+		Name:   p.name,
+		Args:   func() []string { return arguments(p.pid) },
+		Relays: func() bool { return isPipe(descriptor(p.pid, 0)) && descriptor(p.pid, 2) == os.DevNull },
+	}
 }
 
 // allPIDs returns the IDs of all processes, in ascending order.
@@ -94,6 +115,7 @@ type process struct {
 	started                     uint64 // in clock ticks; it tells apart two processes with one ID
 	dead                        bool   // it only waits to be reaped
 	ignored                     jobend.SignalSet
+	name                        string
 	su                          bool // it is su or runuser
 	stopped                     bool // by a signal
 }
@@ -125,7 +147,8 @@ func stat(pid int) (p process, ok bool) {
 	p.started, _ = strconv.ParseUint(fields[19], 10, 64)
 	state, threads := fields[0], number(17)
 	p.ignored = jobend.SignalSet(number(30))
-	p.su = isSu(string(line[bytes.IndexByte(line, '(')+1 : bytes.LastIndexByte(line, ')')]))
+	p.name = string(line[bytes.IndexByte(line, '(')+1 : bytes.LastIndexByte(line, ')')])
+	p.su = isSu(p.name)
 	p.stopped = state == "T"
 	p.dead = state == "X" || state == "Z" && threads <= 1 // the state is that of the first thread
 	return p, p.group >= 0                                // -1 while it is being reaped

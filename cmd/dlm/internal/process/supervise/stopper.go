@@ -103,9 +103,12 @@ func (s *stopper) decide(processes []jobend.Process) decision {
 // already sent. It reports whether it has sent SIGTERM to the command's group.
 func (s *stopper) sendAll(signals []jobend.Signal) (termedGroup bool) {
 	for _, sig := range signals {
-		if sig.Kill || s.journal.claim(sig) || sig.Forwarded {
+		switch {
+		case sig.Kill, sig.Hangup:
 			send(sig)
-			termedGroup = termedGroup || !sig.Kill && sig.Group == s.group
+		case s.journal.claim(sig) || sig.Forwarded:
+			send(sig)
+			termedGroup = termedGroup || sig.Group == s.group
 		}
 	}
 	return termedGroup
@@ -174,6 +177,8 @@ func send(sig jobend.Signal) {
 	case target == 0, target == -1: // kill(2) would take these for our own group, and for all processes
 	case sig.Kill:
 		_ = unix.Kill(target, unix.SIGKILL)
+	case sig.Hangup:
+		_ = unix.Kill(target, unix.SIGHUP)
 	case sig.Forwarded:
 		_ = unix.Kill(target, unix.SIGTERM)
 	default:

@@ -28,6 +28,8 @@ type Command struct {
 	// KillAfter is the time between SIGTERM and SIGKILL after a cancellation, and, as far as the lease
 	// allows, after a revocation.
 	KillAfter time.Duration
+	// KillAfterIsExplicit says that the user has chosen KillAfter. It then applies before a hold limit too.
+	KillAfterIsExplicit bool
 	// Linger is how long the rest of the job may outlive a command that has succeeded.
 	Linger time.Duration
 	// LeavesHelpers says that the processes which outlive the command are only helpers. Stopping them
@@ -51,6 +53,20 @@ type Command struct {
 	// Explain words the loss of a lock for those messages.
 	Explain func(error) string
 }
+
+func (c Command) config() jobend.Config {
+	span := c.Locks[0].Session().TTL()
+	if c.HoldLimit > 0 {
+		span = min(span, c.HoldLimit)
+	}
+	return jobend.Config{
+		Span: span, KillAfter: c.KillAfter, KillAfterIsExplicit: c.KillAfterIsExplicit,
+		Linger: c.Linger, LeavesHelpers: c.LeavesHelpers, LeaveRunning: c.LeaveRunning, SpareDaemons: c.SpareDaemons,
+	}
+}
+
+// StopTime returns how long before a hold limit the job gets SIGTERM.
+func (c Command) StopTime() time.Duration { return c.config().StopTime() }
 
 // Result says how a command has ended.
 type Result struct {
@@ -84,8 +100,8 @@ const (
 )
 
 // LeftoverAdvice follows a message about processes that outlive a command.
-const LeftoverAdvice = "To stop helpers when the command exits, pass --linger 1s. For longer work, end the script with 'wait'.\n" +
-	"To let a service run on without the lock, start it with setsid (nohup is not enough), or pass --leave-running."
+const LeftoverAdvice = "If that is work, end the script with 'wait'. If it is a service, or a helper that other jobs may share,\n" +
+	"pass --leave-running, or start it with setsid (nohup is not enough). If only this job uses it, --linger 1s stops it."
 
 // NotRun is the code that [Run] returns if it did not try to start the command.
 const NotRun = -1

@@ -64,6 +64,7 @@ func (t *tree) listAll(func(jobend.Process)) (members []jobend.Process, complete
 			p.Session, _ = unix.Getsid(p.PID)
 			p.Stopped = all[i].Proc.P_stat == stopped
 			p.Ignored = jobend.SignalSet(all[i].Proc.P_sigignore)
+			p.Helper = programOf(&all[i]).Helper()
 			p.Foreign = isForeign(p.PID)
 			found[p.PID], groups[p.PID] = true, p.PID == p.Group && t.nested[p.ID]
 			members = append(members, p)

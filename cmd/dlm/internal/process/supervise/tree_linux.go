@@ -228,6 +228,7 @@ func (t *tree) describe() (members []jobend.Process) {
 		if p := t.known[pid]; !p.dead {
 			d := p.describe()
 			d.Watchdog = pid == p.group && isWatchdog(pid)
+			d.Helper = p.program().Helper()
 			d.Ignored = p.ignored
 			d.Foreign = isForeign(pid)
 			d.Stopped, d.SuSession = p.stopped, suSessions[pid]

@@ -1,0 +1,31 @@
+package jobend
+
+// An interactive shell ignores SIGTERM, and stops none of its jobs. After a loss it would accept
+// commands until SIGKILL. SIGHUP ends it, but it passes that signal on, which would cut its jobs' cleanup
+// short. So those jobs get SIGTERM at once, and the shell gets SIGHUP when they have ended.
+
+// terminalAccess is SIGTTIN and SIGTTOU, which are 21 and 22 on Linux and macOS.
+const terminalAccess SignalSet = 1<<(21-1) | 1<<(22-1)
+
+// IsInteractiveShell reports whether p controls jobs at a terminal. Such a shell leads a process group,
+// and ignores SIGTTIN and SIGTTOU.
+func (p Process) IsInteractiveShell() bool {
+	return p.Group == p.PID && p.Ignored&terminalAccess == terminalAccess && !p.Watchdog
+}
+
+// awaitsHangup reports whether p is an interactive shell that SIGHUP has yet to end. Daemons often ignore
+// the same signals, and are excluded.
+func (m *Machine) awaitsHangup(p Process) bool {
+	return m.phase == lost && p.IsInteractiveShell() && m.inSession(p) && !m.terms.hungUp[p.ID]
+}
+
+// dueHangups returns a SIGHUP for each such shell that has no child left in the job.
+func (m *Machine) dueHangups(job []Process) (signals []Signal) {
+	for _, shell := range job {
+		if m.awaitsHangup(shell) && !some(job, func(p Process) bool { return p.Parent == shell.PID }) {
+			m.terms.hungUp[shell.ID] = true
+			signals = append(signals, Signal{Hangup: true, Group: shell.Group, PID: shell.PID})
+		}
+	}
+	return signals
+}
