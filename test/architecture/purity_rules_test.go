@@ -7,7 +7,7 @@ var deterministic = paths{
 	"dlm/internal/peersecret", "dlm/internal/shell", "dlm/internal/slew",
 	"dlm/netsim", "dlm/sim", "dlm/sim/history", "dlm/sim/internal/...", "dlm/sim/plan", "dlm/sim/simdisk", "dlm/sim/spec",
 	"dlm/sim/trace",
-	"dlm/cmd/dlm/internal/process/jobend", "dlm/cmd/dlm/internal/hold/slotmark",
+	"dlm/cmd/dlm/internal/process/jobend", "dlm/cmd/dlm/internal/process/jobowner", "dlm/cmd/dlm/internal/hold/slotmark",
 }
 
 // pureLibraries is what deterministic packages may import besides each other and pureStd.
@@ -22,6 +22,7 @@ const (
 var exceptions = map[string]map[string]string{
 	"dlm/wal":              {"sync": twoGoroutines, "sync/atomic": twoGoroutines},
 	"dlm/internal/jwttext": {"regexp": "a match depends only on the text"},
+	"dlm/cmd/dlm/internal/process/jobowner": {"regexp": "a match depends only on the text"},
 	"dlm/internal/acl": {
 		"time.Time": calendar, "time.Unix": calendar, "time.ParseInLocation": calendar, "time.UTC": calendar,
 		"time.RFC3339": calendar, "time.DateOnly": calendar,

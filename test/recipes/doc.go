@@ -19,6 +19,8 @@
 // The recipes for pipelines also run with GitHub's tokens, which expire at drawn moments. So do those of
 // the last release, which must work while their token lasts.
 //
+// The recipes with --detach, and the GitHub action, meet drawn plans instead: see detached_linux_test.go.
+//
 // No flaw depends on a duration. The test waits for each right reaction, and its pauses only give a
 // wrong one the time to show. Every TTL is raised to an hour.
 //

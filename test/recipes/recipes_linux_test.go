@@ -78,7 +78,7 @@ var recipes = []recipe{
 		}},
 	},
 	{
-		name: "script", page: "docs/cli.md", heading: "Hold a lock in a script", lock: "nightly",
+		name: "script", page: "docs/cli.md", heading: "Hold a lock without a process", lock: "nightly",
 		read:     func(s section) job { return script(s.block("dlm acquire")) },
 		onSignal: later, phases: always,
 		caveats: []caveat{

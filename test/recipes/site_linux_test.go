@@ -22,6 +22,9 @@ import (
 var programs = gobuild.Shared{Packages: []string{"dlm/cmd/server", "dlm/cmd/dlm"}}
 
 func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == workerName {
+		beWorker()
+	}
 	if address := os.Getenv(envWork); address != "" {
 		beWork(address)
 	}

@@ -23,7 +23,7 @@ func TestTimeToStopBeforeAHoldLimit(t *testing.T) {
 // The shell of a lost reservation would ignore SIGTERM for an hour. Its job's cleanup gets no SIGHUP.
 func TestLossEndsAnInteractiveShell(t *testing.T) {
 	t.Parallel()
-	for _, shell := range []string{"bash --norc -i"} {
+	for _, shell := range []string{"bash --norc -i", "dash -i"} {
 		t.Run(shell, func(t *testing.T) {
 			t.Parallel()
 			addr, _ := startServer(t)

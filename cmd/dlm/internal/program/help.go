@@ -20,7 +20,7 @@ func flagGroups() []help.FlagGroup {
 		}},
 		{Title: "Load", Flags: []string{"workers", "sessions", "connections", "rate", "deadline", "locks", "bytes"}},
 		{Title: "Session and hold", Flags: []string{
-			"session", "token", "ttl", "hold-limit", "at-least", "lock-delay", "label", "value",
+			"detach", "session", "token", "ttl", "hold-limit", "at-least", "lock-delay", "label", "value",
 		}},
 		{Title: "The end of the job", Flags: []string{
 			"linger", "kill-after", "leave-running", "spare-daemons", "disable-on-exit",

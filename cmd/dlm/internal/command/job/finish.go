@@ -14,11 +14,12 @@ const lostReleaseTimeout = acquiring.ReleaseTimeout / 5
 
 // ending is how the command under dlm lock has ended.
 type ending struct {
-	code      int   // its exit status, or supervise.NotRun
-	lost      error // why dlm has stopped it, or nil
-	started   bool
-	outlived  string // names the processes that outlived it, or is ""
-	outOfTime bool   // dlm has stopped its background processes after --linger
+	code       int   // its exit status, or supervise.NoCode
+	lost       error // why dlm has stopped it, or nil
+	started    bool
+	outlived   string // names the processes that outlived it, or is ""
+	outOfTime  bool   // dlm has stopped its background processes after --linger
+	unobserved bool   // see supervise.Result
 }
 
 func (e ending) outcome() client.Outcome {
@@ -26,7 +27,7 @@ func (e ending) outcome() client.Outcome {
 	switch {
 	case e.outOfTime:
 		o.ExitStatus = new(uint32(exit.Failed))
-	case e.code != supervise.NotRun:
+	case e.code != supervise.NoCode:
 		o.ExitStatus = new(uint32(e.code))
 	}
 	return o

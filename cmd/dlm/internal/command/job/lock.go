@@ -2,31 +2,19 @@ package job
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"fmt"
-	"os"
-	"os/signal"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"dlm/client"
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cli/cmdline"
 	"dlm/cmd/dlm/internal/cli/complete"
 	"dlm/cmd/dlm/internal/cli/exit"
-	"dlm/cmd/dlm/internal/cli/stdio"
 	"dlm/cmd/dlm/internal/cli/suspect"
 	"dlm/cmd/dlm/internal/hold/acquiring"
-	"dlm/cmd/dlm/internal/hold/enclosing"
 	"dlm/cmd/dlm/internal/process/supervise"
-	"dlm/cmd/dlm/internal/view/explain"
-	"dlm/cmd/internal/human"
 )
 
 // jobFlags are the flags of `dlm lock`.
@@ -42,6 +30,7 @@ type jobFlags struct {
 	disableOn      []int    // --disable-on-exit
 	and            []string // --and
 	separate       bool     // --separate
+	detach         detachFlag
 }
 
 // NewLock returns the command `dlm lock`. By the time that the command runs, *typed must hold dlm's
@@ -85,6 +74,11 @@ itself as that user. On macOS it signals only COMMAND's process group and nested
 
 No other command can release the lock or take its session over. Use 'dlm revoke', which waits for the job.
 
+With --detach, on Linux, the rest of the calling script takes the place of COMMAND. dlm goes on in the
+background, and prints the variables, or code that ends the script. The hold lasts until 'dlm release',
+or until the script has exited. A loss stops the script and all that it has started since the grant.
+dlm exits with 2 in an interactive shell, a subshell, process 1, and a step of GitHub or Jenkins.
+
 A watchdog process leads the group. If dlm is killed, the watchdog sends SIGTERM immediately and
 releases the lock once they have all exited. If dlm is suspended, the watchdog stops them before
 the lease expires. A job suspended with Ctrl-Z therefore keeps its lock for at most one TTL.
@@ -106,32 +100,21 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.`
   dlm lock db --wait 30s --ttl 10s --hold-limit 1h -- ./migrate
   dlm lock deploys --permits 4 -- ./deploy
   dlm lock nightly --try -q -E 0 --at-least 1m -- ./report.sh
+  e=$(dlm lock staging --detach) || exit; eval "$e"
   dlm lock catalogue --shared -- ./read-it
   dlm lock accounts/7 --and accounts/3 -- ./migrate`,
-		Args:              func(cmd *cobra.Command, args []string) error { return lockArgs(cmd, args, *typed) },
+		Args: func(cmd *cobra.Command, args []string) error {
+			if f.detach != "" {
+				return detachArgs(args)
+			}
+			return lockArgs(cmd, args, *typed)
+		},
 		ValidArgsFunction: complete.Lock(g),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, argv := lockCommand(args)
-			names := append([]string{name}, f.and...)
-			opts, err := f.Options(cmd, acquiring.Owner{Program: argv[0], Pid: os.Getpid()})
-			if err == nil {
-				err = f.checkSlotFlags(names)
-			}
-			f.killAfterGiven = cmd.Flags().Changed("kill-after")
-			if err == nil {
-				err = f.checkKillAfter(f.HoldLimit)
-			}
-			if err == nil && f.leaveRunning && cmd.Flags().Changed("linger") {
-				err = exit.Usagef("--linger stops background processes, and --leave-running spares them; pass one of them")
-			}
-			if err == nil && len(names) > 1 {
-				names, argv, err = planMultiLock(cmd, names, argv)
-			}
-			if err != nil {
-				return err
-			}
-			f.leavesHelpers = cmd.Flags().Changed("linger")
-			err = runLock(g, f, names, argv, opts, interrupt)
+			r := &run{jobFlags: f, g: g, names: append([]string{name}, f.and...), argv: argv}
+			err := r.start(cmd)
+			*interrupt = r.interrupt
 			if cause, ok := errors.AsType[*exit.SignalCause](err); ok && cause.Sig == syscall.SIGINT {
 				*interrupt = supervise.InterruptSelf
 			}
@@ -144,6 +127,9 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.`
 		func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 			return complete.Lock(g)(cmd, nil, prefix)
 		})
+	cmd.Flags().Var(&f.detach, "detach", "hold the lock for the rest of the calling script; prints code for eval, and takes no COMMAND")
+	cmd.Flags().Lookup("detach").NoOptDefVal = "sh"
+	_ = cmd.RegisterFlagCompletionFunc("detach", cobra.FixedCompletions([]string{"sh", "fish"}, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().Var(cmdline.Duration(&f.AtLeast), "at-least",
 		"keep the lock this long, even if COMMAND has exited")
 	cmd.Flags().Var(cmdline.PositiveDuration(&f.killAfter), "kill-after",
@@ -163,44 +149,6 @@ The lock's history records COMMAND's exit code, and whether dlm had to stop it.`
 	return cmd
 }
 
-// planMultiLock returns the sorted names to acquire atomically, and the command to run under them.
-//
-// If an enclosing `dlm lock` already holds one of the locks, this command must get that lock from the
-// enclosing dlm instead of the server. The locks are then acquired one by one: together has only the
-// first name, and inner is a nested `dlm lock` for the rest.
-func planMultiLock(cmd *cobra.Command, names, argv []string) (together, inner []string, err error) {
-	names = slices.Sorted(slices.Values(names))
-	for i, name := range names[1:] {
-		if name == names[i] {
-			return nil, nil, exit.Usagef("lock: %s is named twice", name)
-		}
-	}
-	if !enclosing.HoldsAny(names) {
-		return names, argv, nil
-	}
-	if _, err := supervise.LookPath(argv[0]); err != nil {
-		return nil, nil, err // fail before waiting for any lock
-	}
-	self, err := os.Executable()
-	if err != nil {
-		return nil, nil, err
-	}
-	inner = []string{self, "lock"}
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		value := f.Value.String()
-		if value == "" && f.Value.Type() == "duration" {
-			value = "0"
-		}
-		if f.Name != "and" {
-			inner = append(inner, "--"+f.Name+"="+value)
-		}
-	})
-	for _, name := range names[2:] {
-		inner = append(inner, "--and="+name)
-	}
-	return names[:1], slices.Concat(inner, []string{"--", names[1], "--"}, argv), nil
-}
-
 // lockCommand splits the arguments into the lock name and the command. A name that begins with a dash
 // follows a first "--", so the second "--" is still in args.
 func lockCommand(args []string) (name string, argv []string) {
@@ -210,13 +158,23 @@ func lockCommand(args []string) (name string, argv []string) {
 	return args[0], args[1:]
 }
 
+func detachArgs(args []string) error {
+	switch {
+	case len(args) == 0:
+		return errors.New("lock: missing lock name; usage: dlm lock NAME --detach")
+	case len(args) > 1:
+		return errors.New("lock: --detach takes one lock name, and no command; --and names further locks")
+	}
+	return nil
+}
+
 func lockArgs(cmd *cobra.Command, args, typed []string) error {
 	switch dash := cmd.ArgsLenAtDash(); {
 	case dash == 0 && len(args) > 2 && args[1] == "--":
 	case len(args) == 0:
 		return errors.New("lock: missing lock name; usage: dlm " + cmd.Use)
 	case dash < 0 && len(args) == 1:
-		return errors.New("lock: missing command: put it after --, or use 'dlm acquire' to hold the lock without one")
+		return errors.New("lock: missing command: put it after --, or pass --detach to hold the lock for the rest of a script")
 	case dash < 0:
 		return errors.New("lock: missing -- before the command; usage: dlm " + cmd.Use)
 	case dash == 0:
@@ -235,220 +193,4 @@ func errFurtherWord(cmd *cobra.Command, word string, typed []string) error {
 	return exit.Unsafef("lock: unexpected %q: only one lock name stands before --\n"+
 		"If it begins the command, write:\n  %s\nIf it names a further lock, write:\n  %s%s",
 		word, cli.CommandLine(asCommand...), cli.CommandLine(asLocks...), adviseSlot(cmd, typed))
-}
-
-// runLock acquires the locks, runs the command under them, and releases them.
-func runLock(
-	g *cli.Globals, f *jobFlags, names, argv []string, opts []client.LockOption, interrupt *supervise.Interrupt,
-) error {
-	path, err := supervise.LookPath(argv[0])
-	if err != nil {
-		if len(argv) == 1 && strings.ContainsAny(argv[0], " ;|&<>$") {
-			err = fmt.Errorf("%w\nPass the command and its arguments as separate words. "+
-				"To run a shell command line, use: -- sh -c '...'", err)
-		}
-		return err
-	}
-	ctx, stop := exit.UntilSignal()
-	defer stop()
-	if !f.separate {
-		if err := reuseEnclosing(ctx, g, f, names[0], path, argv); err != nil {
-			return err
-		}
-	}
-	c, s, err := acquiring.OpenSession(ctx, g, &f.Flags, client.WithPinned())
-	if err != nil {
-		return err
-	}
-	defer func() { _ = c.Close() }()
-	if err := f.checkPoolHasNames(ctx, c, names[0]); err != nil {
-		return err
-	}
-	if err := f.checkSeparate(ctx, g, c, names[0]); err != nil {
-		return err
-	}
-	if err := f.RefuseOwnHold(ctx, g, c, names); err != nil {
-		return err
-	}
-	opts = append(opts, client.AtLeast(f.AtLeast))
-	locks, err := acquiring.WaitForLocks(ctx, g, c, s, names, &f.Flags, opts)
-	if err != nil {
-		return f.conflictError(g, err)
-	}
-	l := locks[len(locks)-1]
-	// From here on, signals go to the command. Subscribe before stop, so that none is lost in between.
-	signals := make(chan os.Signal, 16)
-	supervise.Notify(signals)
-	defer signal.Stop(signals)
-	stop()
-	if sig := exit.SignalOf(ctx); sig != nil {
-		finish(locks, client.Outcome{End: client.NotStarted})
-		return sig
-	}
-	if len(f.disableOn) > 0 && len(l.NamedSlots()) == 0 {
-		finish(locks, client.Outcome{End: client.NotStarted})
-		return errCannotDisable(l.Name())
-	}
-	tokenFile, err := g.KeepTokenFile() // it sets DLM_TOKEN_FILE, so it precedes the job's environment
-	if err != nil {
-		finish(locks, client.Outcome{End: client.NotStarted})
-		return err
-	}
-	defer tokenFile.Remove()
-	command := supervise.Command{
-		Path: path, Args: argv, Locks: locks, HoldLimit: f.HoldLimit,
-		KillAfter: f.killAfter, KillAfterIsExplicit: f.killAfterGiven, Linger: f.linger, LeavesHelpers: f.leavesHelpers,
-		LeaveRunning: f.leaveRunning, SpareDaemons: f.spareDaemons,
-		Nested: supervise.NewNested(), Signals: signals, Stderr: stdio.Stderr, Explain: lossReason,
-	}
-	stopTime := command.StopTime()
-	sockets, err := enclosing.Listen(locks, f.entry(0), enclosing.Job{
-		Nested:     command.Nested,
-		CheckLimit: func(limit time.Duration) error { return f.checkNewLimit(limit, stopTime) },
-	})
-	if err != nil {
-		finish(locks, client.Outcome{End: client.NotStarted})
-		return err
-	}
-	var held []enclosing.Hold
-	for i, l := range locks {
-		held = append(held, enclosing.Hold{
-			Lock: l.Name(), Token: l.Token(), Session: s.ID(), Address: sockets[i].Address(), Path: sockets[i].Path(),
-			Server: g.Server,
-		})
-	}
-	last := len(held) - 1
-	env := held[last].Environment(l.Slots(), l.NamedSlots(), held[:last]...)
-	left := orphan{session: s.ID(), server: g.Server, socket: held[last].Path, tokenFile: tokenFile.Path()}
-	if f.AtLeast > 0 {
-		left.session = 0 // a close would cut the minimum hold time short, and an expiry does not
-	}
-	command.Env, command.OnSignal, command.WatchdogEnv = env, sockets.Signaled, left.environment()
-	f.announceStop(g, stopTime)
-	result, err := supervise.Run(command)
-	sockets.Close() // before the release, which may be slow: a dlm killed then must leave no socket
-	tokenFile.Remove()
-	code, lost := result.Code, result.Lost
-	if lost == nil {
-		lost = supervise.Loss(locks)
-	}
-	ran := ending{code: code, lost: lost, started: err == nil, outlived: result.Outlived, outOfTime: result.OutOfTime}
-	f.finishWithMarks(locks, sockets, ran)
-	switch {
-	case err != nil:
-		return err
-	case errors.Is(lost, supervise.ErrOtherUser):
-		return exit.Errorf(exit.Lost, "lock %q (token %d) lost, and the command could NOT be terminated: %s",
-			lostLock(locks).Name(), lostLock(locks).Token(), lossReason(lost))
-	case lost != nil:
-		return exit.Errorf(exit.Lost, "lock %q (token %d) lost, the command was terminated: %s",
-			lostLock(locks).Name(), lostLock(locks).Token(), lossReason(lost))
-	case result.OutOfTime:
-		return exit.Errorf(exit.Failed, "the command succeeded, but its background processes were terminated after %s\n%s",
-			human.Duration(f.linger), supervise.LeftoverAdvice)
-	case code != 0:
-		*interrupt = result.Interrupt
-		return &exit.Error{Code: code, Err: nil}
-	}
-	return nil
-}
-
-// reuseEnclosing runs the command under an enclosing hold of the lock. On success it does not return. It
-// returns nil if there is no such hold, or if the enclosing `dlm lock` has already exited.
-func reuseEnclosing(ctx context.Context, g *cli.Globals, f *jobFlags, name, path string, argv []string) error {
-	a, ok, err := enclosing.Find(g, name)
-	if err != nil || !ok {
-		return err
-	}
-	err = execNested(ctx, g, a, f, path, argv)
-	if errors.Is(err, enclosing.ErrGone) {
-		return nil
-	}
-	return f.conflictError(g, err)
-}
-
-// execNested reuses an enclosing hold. Once the enclosing `dlm lock` admits this process, the command
-// replaces this process, and so stays in the enclosing command's process group. execNested returns only
-// on failure.
-func execNested(ctx context.Context, g *cli.Globals, a enclosing.Hold, f *jobFlags, path string, argv []string) error {
-	control, err := enclosing.Dial(a)
-	if err != nil {
-		return err
-	}
-	defer control.Close()
-	if len(f.disableOn) > 0 {
-		return exit.Usagef("only the outermost 'dlm lock' of %q releases its slots, so give that one --disable-on-exit\n%s",
-			a.Lock, enclosing.SeparateAdvice)
-	}
-	if f.TimedWait {
-		timedOut := fmt.Errorf("the wait timed out: another command under the same 'dlm lock' is using %q", a.Lock)
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, f.Wait, &exit.Error{Code: exit.NotAcquired, Err: timedOut})
-		defer cancel()
-	}
-	o, err := control.Enter(ctx, f.entry(a.Entry))
-	if errors.Is(err, enclosing.ErrExited) {
-		return enclosing.ErrGone
-	}
-	if err != nil {
-		return err
-	}
-	if !g.Quiet {
-		fmt.Fprintf(stdio.Stderr, "dlm: lock %q is already held by the enclosing 'dlm lock'; reusing it (token %d)\n",
-			a.Lock, a.Token)
-	}
-	stdio.Stderr.Flush(stdio.FlushBriefly)
-	a.Entry = o.Entry
-	return supervise.Exec(control.Conn, path, argv, a.Environment(o.Slots, o.Named))
-}
-
-// conflictError applies --conflict-exit-code and --quiet to the error of a lock that was not free.
-func (f *jobFlags) conflictError(g *cli.Globals, err error) error {
-	if err == nil || exit.CodeOf(err) != exit.NotAcquired {
-		return err
-	}
-	if g.Quiet {
-		err = nil
-	}
-	return &exit.Error{Code: int(f.conflictCode), Err: err}
-}
-
-// lossReason says briefly why a lock was lost.
-func lossReason(err error) string {
-	for _, r := range []struct {
-		is   error
-		text string
-	}{
-		{supervise.ErrWatchdog, "the watchdog intervened (was dlm suspended?)"},
-		{supervise.ErrHoldLimitNear, "the hold limit is about to expire"},
-		{supervise.ErrLeaseNear, "renewals failed and the lease was about to expire"},
-		{client.ErrHoldLimit, "the hold limit expired"},
-		{client.ErrExpired, "the session expired"},
-		{client.ErrFenced, "another process took over the session"},
-	} {
-		if errors.Is(err, r.is) {
-			return r.text
-		}
-	}
-	return strings.TrimPrefix(explain.Text(err), "lost: ")
-}
-
-// lostLock returns the first of the locks that is known to be lost, or else the last lock.
-func lostLock(locks []*client.Lock) *client.Lock {
-	if i := slices.IndexFunc(locks, func(l *client.Lock) bool { return l.Err() != nil }); i >= 0 {
-		return locks[i]
-	}
-	return locks[len(locks)-1]
-}
-
-// entry describes how this command wants to hold the lock. within is the ID of the nested command that
-// it runs under, or 0.
-func (f *jobFlags) entry(within uint64) enclosing.Entry {
-	e := enclosing.Entry{
-		Within: within, Shared: f.Shared, Permits: f.Permits, Pool: f.Pool, Selector: f.Selector, Try: f.Try,
-	}
-	if f.TakesSlots() {
-		e.Shared, e.Weight = true, max(f.Weight, 1)
-	}
-	return e
 }

@@ -70,7 +70,7 @@ func errCannotDisable(lock string) error {
 // finishWithMarks releases the locks after the command has ended. Named slots are released as clean,
 // dirty or disabled, according to `dlm mark`, --disable-on-exit and how the job ended.
 func (f *jobFlags) finishWithMarks(locks []*client.Lock, sockets enclosing.Sockets, e ending) {
-	facts := slotmark.Ending{Lost: e.lost != nil, Outlived: e.outlived != ""}
+	facts := slotmark.Ending{Lost: e.lost != nil, Outlived: e.outlived != "", Unobserved: e.unobserved}
 	occasion := "as the job has asked"
 	if e.started && slices.Contains(f.disableOn, e.code) {
 		facts.Disable = fmt.Sprintf("the job exited with %d", e.code)
@@ -109,6 +109,8 @@ func (e ending) describe(why slotmark.Cause) string {
 		return "the job got a signal afterwards"
 	case slotmark.NestedUse:
 		return "a nested 'dlm lock' ran afterwards"
+	case slotmark.Unobserved:
+		return "this system does not tell whether the script was killed; end it with 'dlm release'"
 	case slotmark.Outlived:
 		return e.outlived + " outlived the command"
 	}

@@ -80,7 +80,7 @@ lock's hold limit has expired, dlm only warns.`,
 			show := func(v HoldView) error { return out.Print(v, holdTable(v)) }
 			if export != "" {
 				show = func(v HoldView) error {
-					_, err := fmt.Println(dialects[string(export)].export(v, g.ConnectionVariables()))
+					_, err := fmt.Println(exportCode(export.dialect(), v, g.ConnectionVariables()))
 					return err
 				}
 			}

@@ -84,7 +84,7 @@ unchanged.
 				if export == "" {
 					return out.Print(v, holdTable(v))
 				}
-				_, err := fmt.Println(dialects[string(export)].export(v, g.ConnectionVariables()))
+				_, err := fmt.Println(exportCode(export.dialect(), v, g.ConnectionVariables()))
 				return err
 			})
 			if err != nil {

@@ -1,7 +1,6 @@
 package script
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -61,7 +60,7 @@ DLM_SERVER is not enough: name one.`,
 			if i := slices.IndexFunc(variables, revealsToken); i >= 0 {
 				return exit.Usagef("env: the value for %s is an access token, which dlm does not print", variables[i].Name)
 			}
-			code := dialects[cmp.Or(string(shell), "sh")].change(variables)
+			code := changeCode(shell.dialect(), variables)
 			_, err = fmt.Println(strings.Join(code, "; "))
 			return err
 		},

@@ -9,6 +9,7 @@ import (
 	"dlm/client"
 	"dlm/cmd/dlm/internal/cli/exit"
 	"dlm/cmd/dlm/internal/hold/acquiring"
+	"dlm/cmd/dlm/internal/hold/slotmark"
 	"dlm/cmd/dlm/internal/view/lockview"
 )
 
@@ -35,6 +36,17 @@ func (m slotMarks) check() error {
 }
 
 func (m slotMarks) reason() string { return cmp.Or(m.why, dlmv1.HolderReason) }
+
+// mark returns what `dlm mark` would say, or "".
+func (m slotMarks) mark() slotmark.Mark {
+	switch {
+	case m.disable:
+		return slotmark.Disable
+	case m.clean:
+		return slotmark.Clean
+	}
+	return ""
+}
 
 // applyTo sets the marks that the release of l will send. It ignores the error for a lost hold, because
 // the release reports that.

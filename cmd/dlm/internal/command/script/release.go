@@ -1,9 +1,11 @@
 package script
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +15,7 @@ import (
 	"dlm/cmd/dlm/internal/cli/cmdline"
 	"dlm/cmd/dlm/internal/cli/complete"
 	"dlm/cmd/dlm/internal/cli/exit"
+	"dlm/cmd/dlm/internal/hold/enclosing"
 	"dlm/cmd/dlm/internal/hold/scripthold"
 	"dlm/cmd/dlm/internal/view/explain"
 	"dlm/cmd/dlm/internal/view/lockview"
@@ -43,6 +46,9 @@ func NewRelease(g *cli.Globals) *cobra.Command {
 		Long: `Releases the lock, and closes the session if it holds no other lock. If the lock was already
 lost, prints the reason and exits with 70.
 
+After 'dlm lock --detach', it first waits for the script's background processes, as 'dlm lock' does after
+a success, and then releases all locks of that hold.
+
 Releasing a revoked lock acknowledges that the script has stopped, so the next holder gets the lock
 immediately. Other revoked locks of the session stay blocked until they are released too. If the whole
 session was revoked, it cannot be attached to or released, and the next holder waits for its lease to
@@ -58,11 +64,7 @@ nothing. For a hold without named slots, both flags exit with 2 and release noth
 			if err := marks.check(); err != nil {
 				return err
 			}
-			h, err := f.FindAttachable(strings.Join(args, ""))
-			if err != nil {
-				return err
-			}
-			v, err := runRelease(g, h, to, marks)
+			v, err := release(g, f, strings.Join(args, ""), to, marks)
 			if err != nil {
 				return err
 			}
@@ -93,7 +95,36 @@ nothing. For a hold without named slots, both flags exit with 2 and release noth
 	return cmd
 }
 
-func runRelease(g *cli.Globals, h scripthold.Hold, to uint64, marks slotMarks) (ReleaseView, error) {
+// release ends a detached hold, or else one of `dlm acquire`.
+func release(g *cli.Globals, f *scripthold.Flags, name string, to uint64, marks slotMarks) (ReleaseView, error) {
+	if *f == (scripthold.Flags{}) && to == 0 {
+		v, err := releaseDetached(cmp.Or(name, os.Getenv("DLM_LOCK")), marks)
+		if !errors.Is(err, enclosing.ErrNotDetached) {
+			return v, err
+		}
+	}
+	h, err := f.FindAttachable(name)
+	if err != nil {
+		return ReleaseView{}, err
+	}
+	return releaseAcquired(g, h, to, marks)
+}
+
+func releaseDetached(name string, marks slotMarks) (ReleaseView, error) {
+	ctx, stop := exit.UntilSignal()
+	defer stop()
+	r, err := enclosing.Release(ctx, name, marks.mark(), marks.why)
+	v := ReleaseView{Lock: r.Lock, Token: r.Token, Session: r.Session, SessionClosed: true}
+	if r.Clean {
+		v.Clean = lockview.SlotNames(r.Slots)
+	}
+	if r.Disabled {
+		v.Disabled = lockview.SlotNames(r.Slots)
+	}
+	return v, err
+}
+
+func releaseAcquired(g *cli.Globals, h scripthold.Hold, to uint64, marks slotMarks) (ReleaseView, error) {
 	ctx, stop := exit.UntilSignal()
 	defer stop()
 	v := ReleaseView{Lock: h.Lock, Session: h.Session}

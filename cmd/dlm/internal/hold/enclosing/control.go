@@ -35,7 +35,7 @@ const EnvControl = "DLM_HOLD"
 
 // Request is answered by one Response. Both are sent as JSON.
 type Request struct {
-	Op     string // "append", "delete", "renew", "value", "lease", "mark" or "enter"
+	Op     string // "append", "delete", "renew", "value", "lease", "mark", "enter" or "release"
 	Token  uint64 // the token that the sender expects to be current
 	File   string
 	Data   []byte
@@ -60,6 +60,9 @@ type Response struct {
 	Error  string
 	Limit  uint64        // see ExceededLimit
 	Named  []client.Slot // describes Slots, for "enter" and "lease"
+
+	// For "release": how the named slots were released.
+	Clean, Disabled bool
 
 	AcceptedTokens []string // the JWTs that keep the session alive
 }
@@ -90,6 +93,9 @@ type Job struct {
 	Nested *supervise.Nested
 	// CheckLimit returns an error for a hold limit that is too short for the job.
 	CheckLimit func(time.Duration) error
+	// Release serves the `dlm release` with this process ID, and calls reply once the locks are released. It
+	// is nil unless the hold is detached.
+	Release func(pid int, reply func(error))
 }
 
 // Socket is the server side of the control socket, for one lock.
@@ -118,7 +124,11 @@ func listenControl(l *client.Lock, held Entry, job Job) (*Socket, error) {
 			return nil, err
 		}
 		// An abstract socket needs no file, and leaves none behind.
-		ln, err := net.Listen("unix", "@dlm-"+hex.EncodeToString(random[:]))
+		prefix := "@dlm-"
+		if job.Release != nil {
+			prefix = detachedPrefix
+		}
+		ln, err := net.Listen("unix", prefix+hex.EncodeToString(random[:]))
 		if err != nil {
 			return nil, fmt.Errorf("cannot create the control socket: %w", err)
 		}
@@ -219,6 +229,10 @@ func (s *Socket) handle(conn net.Conn, pid int) {
 	for req := range requests {
 		if req.Op == "enter" && req.Token == s.l.Token() {
 			s.enter(ctx, conn, req, pid)
+			return
+		}
+		if req.Op == "release" && req.Token == s.l.Token() && s.job.Release != nil {
+			s.job.Release(pid, func(err error) { _ = out.Encode(s.released(err)) })
 			return
 		}
 		resp := Response{AcceptedTokens: s.acceptedTokens(req.TokenProof)}

@@ -57,6 +57,7 @@ const (
 	Signal
 	NestedUse
 	Outlived
+	Unobserved
 )
 
 // Machine follows one hold. The zero value is ready for use. It is not safe for concurrent use.
@@ -123,6 +124,8 @@ func (m *Machine) Soiled() bool { return m.said == Dirty || m.disable }
 type Ending struct {
 	Lost     bool
 	Outlived bool
+	// Unobserved: dlm does not know whether a signal has ended the job. That voids Clean too.
+	Unobserved bool
 	// Disable is the reason for which --disable-on-exit applies, or "".
 	Disable string
 }
@@ -142,6 +145,9 @@ type Verdict struct {
 // End returns the verdict. Say refuses all statements from then on.
 func (m *Machine) End(e Ending) Verdict {
 	m.ended = true
+	if e.Unobserved {
+		m.void(Unobserved)
+	}
 	if e.Outlived { // Outlived and Loss replace Signal, because they make dlm itself send signals
 		m.voided = Outlived
 	}

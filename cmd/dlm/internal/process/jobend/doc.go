@@ -20,6 +20,8 @@
 // Leftovers are the processes of the job that outlive the command. They have Config.Linger after a
 // success, and only a moment after a failure.
 //
+// A detached hold has an owner instead of a command: see owner.go.
+//
 // A daemon is a descendant outside the job's sessions. Those are dlm's session, the command's, and any
 // that `su -c` has made for the command or for a part of the job that still runs. A few well-known
 // helpers are daemons in any session (see helpers.go). A nested `dlm lock` of the same lock belongs to

@@ -19,13 +19,18 @@ const (
 	Idle
 	// BuildNode: it may go on with its work if its build is stopped, so it is idle only after a success.
 	BuildNode
+	// Holder: it is the dlm of another detached hold, or its watchdog. It never works on anything.
+	Holder
 )
+
+// HolderName is the first argument of a detached dlm and of its watchdog.
+const HolderName = "dlm-detached"
 
 // Program is what identifies a helper. Reading the arguments can block, so Args and Relays are called
 // only for a few names.
 type Program struct {
-	Name string // as ps shows it, which is cut to 15 or 16 bytes
-	Args func() []string
+	Name string          // as ps shows it, which is cut to 15 or 16 bytes
+	Args func() []string // never empty
 	// Relays reports whether its input is a pipe and its messages are discarded.
 	Relays func() bool
 }
@@ -37,6 +42,8 @@ func (p Program) Helper() Helper {
 		return Idle
 	case p.Name == "ssh" && slices.Contains(p.Args(), "-W") && p.Relays(): // the proxy of a master
 		return Idle
+	case p.Name == "exe" && p.Args()[0] == HolderName: // dlm starts itself as /proc/self/exe
+		return Holder
 	case p.Name == "VBCSCompiler":
 		return Idle
 	case p.Name == "dotnet":
@@ -61,5 +68,5 @@ func dotnetHelper(args []string) Helper {
 // isIdleHelper reports whether p counts as a daemon, whatever its session.
 func (m *Machine) isIdleHelper(p Process) bool {
 	succeeded := m.phase != lost && m.leftovers.succeeded && m.leftovers.cut == Uncut
-	return p.PID != m.command && (p.Helper == Idle || p.Helper == BuildNode && succeeded)
+	return p.PID != m.command && p.Helper != NoHelper && (p.Helper != BuildNode || succeeded)
 }

@@ -25,6 +25,8 @@ type Process struct {
 	Helper Helper
 	// Ignored are the signals that it ignores.
 	Ignored SignalSet
+	// IgnoresStops: it ignores SIGTSTP and SIGTTOU, whose numbers depend on the system.
+	IgnoresStops bool
 	// Foreign: it belongs to another user, so signals do not reach it.
 	Foreign bool
 	// Stopped: a signal has suspended it.
@@ -43,6 +45,8 @@ type SignalSet uint32
 type Config struct {
 	// Group is the process group that the command starts in, which the watchdog leads.
 	Group, Session int
+	// Owner is set if the hold is detached.
+	Owner Owner
 	// Span is a full lease: the TTL, or the hold limit if that is shorter.
 	Span time.Duration
 	// KillAfter is the time for processes to stop after a cancellation or a revocation.
@@ -287,7 +291,7 @@ func (m *Machine) Step(now time.Duration, processes []Process) Decision {
 		return d
 	}
 	if m.commandExited && len(m.survivors) == 0 {
-		m.survivors = processes
+		m.survivors = t.filter(func(p Process) bool { return p.Helper != Holder })
 	}
 	job := t.filter(m.inScope)
 	switch {
@@ -301,7 +305,7 @@ func (m *Machine) Step(now time.Duration, processes []Process) Decision {
 	case m.phase == exited:
 		m.awaitLeftovers(now, job, &d)
 	default:
-		d.Signals = append(d.Signals, m.dueTerms(now, t, job)...)
+		d.Signals = append(d.Signals, m.dueTerms(now, m.termable(t))...)
 		d.Signals = append(d.Signals, m.dueHangups(job)...)
 	}
 	return d

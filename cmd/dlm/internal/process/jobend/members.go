@@ -104,6 +104,9 @@ func (m *Machine) inScope(p Process) bool {
 // ownsGroup reports whether all processes of p's group are descendants of the command, even those that
 // the table misses. That is false if p has joined an outside group, such as that of dlm's caller.
 func (m *Machine) ownsGroup(p Process) bool {
+	if p.Group == m.cfg.Owner.Group {
+		return false
+	}
 	createdByDaemon := p.Session != m.cfg.Session && !m.members.belongsToNested(p)
 	return p.Group == m.cfg.Group || p.Group == p.PID || m.members.groups[p.Group] || createdByDaemon
 }

@@ -1,6 +1,7 @@
 package jobend
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -65,6 +66,8 @@ type world struct {
 	released         bool
 	orphaned         bool // dlm was killed
 
+	lastBeforeTerm int // the newest process when a runner's job got its first SIGTERM
+
 	received    SignalSet // by dlm or by the command's group
 	dlmGotTerm  bool
 	forwardedTo []int // the groups to which dlm has passed that SIGTERM on
@@ -86,8 +89,13 @@ func newWorld(t *rapid.T) *world {
 		LeaveRunning:  rapid.IntRange(0, 4).Draw(t, "leave-running") == 4,
 		SpareDaemons:  rapid.Bool().Draw(t, "spare-daemons"),
 	}
+	first := Process{ID: ID{PID: dlmPID}, Group: watchdogPID, Session: callerPID}
+	if kind := rapid.SampledFrom([]string{"command", "command", "script", "runner"}).Draw(t, "job"); kind != "command" {
+		first.Group = callerPID
+		cfg.Owner = Owner{ID: ID{commandPID, 1}, Group: callerPID, Runner: kind == "runner"}
+	}
 	w := &world{t: t, cfg: cfg, m: New(cfg, cfg.Span), now: time.Second, killAt: never, lastPID: commandPID - 1}
-	w.fork(&proc{Process: Process{ID: ID{PID: dlmPID}, Group: watchdogPID, Session: callerPID}})
+	w.fork(&proc{Process: first})
 	w.m.Started(commandPID)
 	w.record(func(m *Machine) { m.Started(commandPID) })
 	return w
@@ -195,6 +203,10 @@ func (w *world) act() {
 	p := w.procs[rapid.IntRange(0, len(w.procs)-1).Draw(w.t, "process")]
 	leads := slices.ContainsFunc(w.procs, func(q *proc) bool { return q.Group == p.PID })
 	childless := !slices.ContainsFunc(w.procs, func(q *proc) bool { return q.Parent == p.PID })
+	if w.isRunner(p) {
+		w.fork(p)
+		return
+	}
 	switch rapid.SampledFrom([]string{"fork", "fork", "fork", "fork", "setpgid", "setsid", "join", "nest", "helper", "shell", "exit"}).Draw(w.t, "action") {
 	case "fork":
 		w.fork(p)
@@ -219,11 +231,16 @@ func (w *world) act() {
 		w.find(w.lastPID).Helper = rapid.SampledFrom([]Helper{Idle, BuildNode}).Draw(w.t, "helper")
 	case "shell":
 		p.Group, p.stopTime, p.idleSince = p.PID, never, w.now
-		p.Ignored |= terminalAccess
+		p.IgnoresStops = true
 	case "exit":
 		w.exit(p, w.drawExit())
 	}
 }
+
+func (w *world) isRunner(p *proc) bool { return w.cfg.Owner.Runner && p.PID == commandPID }
+
+// commandsGroup is where the job's first process starts.
+func (w *world) commandsGroup() int { return cmp.Or(w.cfg.Owner.Group, watchdogPID) }
 
 func (w *world) record(f func(*Machine)) { w.journal = append(w.journal, f) }
 
@@ -251,6 +268,9 @@ func (w *world) disturb() {
 		for _, tell := range w.journal {
 			tell(w.m)
 		}
+		for _, p := range w.procs {
+			p.hangups = 0 // the journal has only the SIGTERMs
+		}
 		w.orphaned = true
 		w.m.TakeOver(w.now, killAt)
 		w.begin(loss, killAt)
@@ -260,7 +280,7 @@ func (w *world) disturb() {
 // signal sends a signal to dlm, which passes it on, or to the command's group.
 func (w *world) signal(sig SignalSet) {
 	r := Request{Term: sig == sigTerm, InGroup: rapid.Bool().Draw(w.t, "to the group"), Signal: sig}
-	forwards := r.Term && !r.InGroup
+	forwards := r.Term && !r.InGroup && !w.cfg.Owner.Exists()
 	if forwards && w.dlmGotTerm { // dlm would repeat it, and the model allows each process only one
 		return
 	}
@@ -271,7 +291,7 @@ func (w *world) signal(sig SignalSet) {
 		w.m.ForwardTerm()
 	}
 	for _, p := range w.procs {
-		if !forwards && p.Group == watchdogPID && p.Ignored&sig == 0 {
+		if !forwards && p.Group == w.commandsGroup() && p.Ignored&sig == 0 {
 			w.beginToStop(p)
 		}
 	}
@@ -300,7 +320,7 @@ func (w *world) isLeftover(p *proc) bool { return !w.isDaemon(p) && !w.cfg.Leave
 
 // isShellToEnd reports whether p is an interactive shell that must not wait for SIGKILL.
 func (w *world) isShellToEnd(p *proc) bool {
-	return w.ending == loss && p.Ignored&terminalAccess != 0 && p.Group == p.PID && !w.isDaemon(p) && p.hangups == 0
+	return w.ending == loss && p.IgnoresStops && p.Group == p.PID && !w.isDaemon(p) && p.hangups == 0
 }
 
 func (w *world) hasChildInJob(p *proc) bool {
@@ -419,6 +439,7 @@ func (w *world) deliver(s Signal, p *proc) {
 		p.exitAt = w.now + 300*time.Millisecond
 		return
 	}
+	w.checkRunnersTerm(p)
 	if p.terms++; p.terms > 1 {
 		w.fatalf("%+v gets a second SIGTERM", *p)
 	}
@@ -428,12 +449,24 @@ func (w *world) deliver(s Signal, p *proc) {
 	}
 }
 
+// checkRunnersTerm is the rule that a runner can fail its build in order, with the steps that clean up.
+func (w *world) checkRunnersTerm(p *proc) {
+	if !w.cfg.Owner.Runner || w.find(commandPID) == nil {
+		return
+	}
+	w.lastBeforeTerm = cmp.Or(w.lastBeforeTerm, w.lastPID)
+	isLaterStep := p.PID > w.lastBeforeTerm && p.Parent == commandPID && !w.orphaned
+	if w.isRunner(p) || isLaterStep {
+		w.fatalf("%+v gets SIGTERM, although it is the runner or a later step", *p)
+	}
+}
+
 // checkTimeBeforeTerm is the time for parents. It does not apply to the command's groups, which include
 // one that dlm has forwarded a SIGTERM to, even if the command has left it since.
 func (w *world) checkTimeBeforeTerm(p *proc) {
 	waited := w.now - w.endingAt
 	parent := w.find(p.Parent)
-	if parent != nil && w.inJob(parent) && !w.isShellToEnd(parent) && parent.Group != p.Group && p.Group != watchdogPID {
+	if parent != nil && w.inJob(parent) && !w.isShellToEnd(parent) && !w.isRunner(parent) && parent.Group != p.Group && p.Group != w.commandsGroup() {
 		if waited < min(w.killAt-w.endingAt, w.cfg.KillAfter)/2 {
 			w.fatalf("the parent of %+v has had no time to stop it", *p)
 		}

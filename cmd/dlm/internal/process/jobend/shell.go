@@ -4,14 +4,8 @@ package jobend
 // commands until SIGKILL. SIGHUP ends it, but it passes that signal on, which would cut its jobs' cleanup
 // short. So those jobs get SIGTERM at once, and the shell gets SIGHUP when they have ended.
 
-// terminalAccess is SIGTTIN and SIGTTOU, which are 21 and 22 on Linux and macOS.
-const terminalAccess SignalSet = 1<<(21-1) | 1<<(22-1)
-
-// IsInteractiveShell reports whether p controls jobs at a terminal. Such a shell leads a process group,
-// and ignores SIGTTIN and SIGTTOU.
-func (p Process) IsInteractiveShell() bool {
-	return p.Group == p.PID && p.Ignored&terminalAccess == terminalAccess && !p.Watchdog
-}
+// IsInteractiveShell reports whether p controls jobs at a terminal.
+func (p Process) IsInteractiveShell() bool { return p.Group == p.PID && p.IgnoresStops }
 
 // awaitsHangup reports whether p is an interactive shell that SIGHUP has yet to end. Daemons often ignore
 // the same signals, and are excluded.

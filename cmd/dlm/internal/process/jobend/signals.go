@@ -97,8 +97,8 @@ func (m *Machine) forwardTerms(t table) (signals []Signal) {
 }
 
 // dueTerms returns the SIGTERMs that are due in a cancellation or a loss.
-func (m *Machine) dueTerms(now time.Duration, t table, job []Process) (signals []Signal) {
-	if m.terms.earlier == nil {
+func (m *Machine) dueTerms(now time.Duration, t table) (signals []Signal) {
+	if m.terms.earlier == nil && len(t.processes) > 0 {
 		m.terms.earlier = map[ID]bool{}
 		for _, p := range t.processes {
 			m.terms.earlier[p.ID] = true
@@ -106,7 +106,7 @@ func (m *Machine) dueTerms(now time.Duration, t table, job []Process) (signals [
 	}
 	m.leaveToNestedDLMs(t)
 	var groups []int
-	for _, p := range job {
+	for _, p := range t.filter(m.inScope) {
 		groups = append(groups, p.Group)
 	}
 	slices.Sort(groups)
@@ -134,7 +134,7 @@ func (m *Machine) leaveToNestedDLMs(t table) {
 
 // termDue returns when a group gets SIGTERM.
 func (m *Machine) termDue(t table, group int) time.Duration {
-	if group == m.cfg.Group {
+	if m.isCommandsGroup(group) {
 		return m.ownTermDue(t.group(group))
 	}
 	members := t.group(group)

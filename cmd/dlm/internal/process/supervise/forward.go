@@ -45,10 +45,10 @@ func newDuplicates() duplicates {
 }
 
 // Notify relays the forwarded signals to the channel. Signals that dlm's parent ignored stay
-// ignored, so that the command inherits that setting.
+// ignored, so that the command inherits that setting. Ctrl-Z suspends a detached dlm with its script.
 func Notify(signals chan<- os.Signal) {
 	for _, sig := range forwarded {
-		if !signal.Ignored(sig) {
+		if !signal.Ignored(sig) && !(IsDetached() && sig == unix.SIGTSTP) {
 			signal.Notify(signals, sig)
 		}
 	}
@@ -57,6 +57,10 @@ func Notify(signals chan<- os.Signal) {
 // onSignal forwards a signal that dlm received. A broadcast signal is delayed by broadcastTime, and
 // dropped if the group receives it directly.
 func (j *job) onSignal(sig syscall.Signal) {
+	if j.Detached != nil {
+		j.witness(sig, true)
+		return
+	}
 	if !slices.Contains(broadcast, os.Signal(sig)) {
 		j.forward(sig)
 		return
@@ -85,6 +89,10 @@ func (j *job) reportLateSignals() {
 
 // onGroupSignal records a signal that the watchdog saw in the group, whoever sent it.
 func (j *job) onGroupSignal(sig syscall.Signal) {
+	if j.Detached != nil {
+		j.witness(sig, false)
+		return
+	}
 	if slices.Contains(terminalStops, os.Signal(sig)) {
 		j.onStopReport(sig)
 		return
@@ -106,6 +114,15 @@ func (j *job) onGroupSignal(sig syscall.Signal) {
 	}
 	if sig != unix.SIGTERM || j.sent[sig].IsZero() { // else it may be dlm's own SIGTERM, reported late
 		j.request(sig, true)
+	}
+}
+
+// witness records a signal to a detached dlm or its watchdog, and forwards none. Their roles are swapped:
+// dlm is in the script's process group, and the watchdog is outside it.
+func (j *job) witness(sig syscall.Signal, inGroup bool) {
+	if slices.Contains(broadcast, os.Signal(sig)) {
+		j.OnSignal()
+		j.request(sig, inGroup)
 	}
 }
 

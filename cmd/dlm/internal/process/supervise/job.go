@@ -39,6 +39,11 @@ type job struct {
 	changes  chan syscall.WaitStatus
 	nextLook time.Duration // when to read the job's processes next
 
+	// For a detached hold:
+	ownerExited <-chan struct{}
+	releases    <-chan int
+	unobserved  bool // see Result
+
 	code      int
 	interrupt Interrupt
 	outlived  string // see Result
@@ -54,7 +59,7 @@ func Run(c Command) (Result, error) {
 	defer c.Nested.close()
 	end, held := leaseEnd(c.Locks)
 	if !held {
-		return Result{Code: NotRun, Lost: Loss(c.Locks)}, nil
+		return Result{Code: NoCode, Lost: Loss(c.Locks)}, nil
 	}
 	l := c.Locks[len(c.Locks)-1]
 	cfg := c.config()
@@ -62,20 +67,29 @@ func Run(c Command) (Result, error) {
 	cfg.NamesSu = slices.ContainsFunc(c.Args, func(word string) bool { return isSu(filepath.Base(word)) })
 	journal, err := newJournalFile()
 	if err != nil {
-		return Result{Code: NotRun}, err
+		return Result{Code: NoCode}, err
 	}
 	defer journal.Close()
-	j.watchdog, err = startWatchdog(jobend.New(cfg, end).WatchdogDeadlines(), watchdogEnv(c), journal)
+	env := watchdogEnv(c)
+	if c.Detached != nil {
+		env = append(env, j.prepareDetached()...)
+	}
+	j.watchdog, err = startWatchdog(jobend.New(cfg, end).WatchdogDeadlines(), env, journal)
 	if err != nil {
-		return Result{Code: NotRun}, err
+		return Result{Code: NoCode}, err
 	}
 	defer j.watchdog.reap()
-	j.stopper = newStopper(cfg, end, os.Getpid(), j.watchdog.group(), journal)
+	j.stopper = newStopper(cfg, end, os.Getpid(), j.watchdog.group(), journal, j.ownedJob())
 	j.losses = firstLost(j.Locks)
 	j.followLease = j.checkLocks
-	j.tty = openTerminal(j.watchdog.group())
-	defer j.tty.close()
-	err = j.run()
+	if c.Detached != nil {
+		j.tty = &terminal{} // the script keeps its terminal
+		err = j.runDetached()
+	} else {
+		j.tty = openTerminal(j.watchdog.group())
+		defer j.tty.close()
+		err = j.run()
+	}
 	acted := j.watchdog.stop(j.onGroupSignal) // its report of a Ctrl-C may come after the command's exit
 	j.tty.reclaim()
 	j.handleLateLoss(acted)
@@ -101,7 +115,9 @@ func (j *job) run() error {
 }
 
 func (j *job) result() Result {
-	r := Result{Code: j.code, Lost: j.lost, Outlived: j.outlived, OutOfTime: j.machine.Cut() == jobend.OutOfTime}
+	r := Result{
+		Code: j.code, Lost: j.lost, Outlived: j.outlived, Unobserved: j.unobserved, OutOfTime: j.machine.Cut() == jobend.OutOfTime,
+	}
 	if j.unkillable {
 		r.Lost = fmt.Errorf("%w: %w", ErrOtherUser, j.lost)
 	}
@@ -136,6 +152,11 @@ func (j *job) wait() {
 		select {
 		case ws := <-j.changes:
 			j.onChange(ws)
+		case <-j.ownerExited:
+			j.ownerExited = nil
+			j.onOwnerExit()
+		case pid := <-j.releases:
+			j.onRelease(pid)
 		case sig := <-j.Signals:
 			j.onSignal(sig.(syscall.Signal))
 		case sig, ok := <-groupSignals:
@@ -247,6 +268,10 @@ func (j *job) onChange(ws syscall.WaitStatus) {
 	if j.tty.isWith(j.child) {
 		j.tty.give(j.group) // so that the watchdog reports a Ctrl-C during the wait for leftovers
 	}
+	j.endCommand(how)
+}
+
+func (j *job) endCommand(how jobend.Exit) {
 	j.child = 0
 	j.reaped()
 	j.machine.Exited(steady.Now(), how)
@@ -269,8 +294,8 @@ func (j *job) onLockLost() {
 	left := j.lose(j.l.Err(), cause)
 	if cause == jobend.Revoked && left < j.KillAfter && j.KillAfterIsExplicit {
 		fmt.Fprintf(j.Stderr,
-			"dlm: the lease leaves the command only %s to stop; --kill-after %s needs a longer --ttl\n",
-			human.Span(left), human.Duration(j.KillAfter))
+			"dlm: the lease leaves %s only %s to stop; --kill-after %s needs a longer --ttl\n",
+			j.Subject(), human.Span(left), human.Duration(j.KillAfter))
 	}
 }
 
@@ -280,8 +305,7 @@ func (j *job) lose(why error, cause jobend.Cause) (left time.Duration) {
 	killAt := j.machine.Lose(now, cause)
 	if j.lost == nil {
 		j.lost = why
-		fmt.Fprintf(j.Stderr, "dlm: lock %q (token %d): %s: terminating the command\n",
-			j.l.Name(), j.l.Token(), j.Explain(why))
+		fmt.Fprintf(j.Stderr, "dlm: lock %q (token %d): %s: terminating %s\n", j.l.Name(), j.l.Token(), j.Explain(why), j.Subject())
 		_ = j.watchdog.send(j.machine.WatchdogDeadlines())
 	}
 	return max(killAt-now, 0)
@@ -329,7 +353,7 @@ func (j *job) warnWatchdogGone() {
 		return
 	}
 	j.warned = true
-	fmt.Fprintln(j.Stderr, "dlm: the watchdog has exited; if dlm is killed now, nothing will terminate the command")
+	fmt.Fprintln(j.Stderr, "dlm: the watchdog has exited; if dlm is killed now, nothing will terminate", j.Subject())
 }
 
 // report tells the user about the processes that have not ended by themselves.
@@ -338,11 +362,11 @@ func (j *job) report(d decision) {
 		j.sent[unix.SIGTERM] = time.Now()
 	}
 	if len(d.Awaited) > 0 && !j.LeavesHelpers {
-		fmt.Fprintf(j.Stderr, "dlm: the command has exited; keeping the lock up to %s for what it has left: %s\n%s\n",
-			human.Duration(j.Linger), d.summary, LeftoverAdvice)
+		fmt.Fprintf(j.Stderr, "dlm: %s is done; keeping the lock up to %s for what it has left: %s\n%s\n",
+			j.Subject(), human.Duration(j.Linger), d.summary, LeftoverAdvice)
 	}
 	if len(d.Cancelled) > 0 && !j.LeavesHelpers {
-		fmt.Fprintf(j.Stderr, "dlm: terminating what the command has left: %s\n", d.summary)
+		fmt.Fprintf(j.Stderr, "dlm: terminating what %s has left: %s\n", j.Subject(), d.summary)
 	}
 	if len(d.Overdue) > 0 && j.machine.Cancelled() && !j.toldOfKill {
 		j.toldOfKill = true

@@ -41,6 +41,7 @@ const (
 	isCommand                       // dlm has started it
 	underSu                         // it is in the session Group, which su has made
 	commandReaped                   // the command has exited
+	isWaiter                        // it waits for the release of a detached hold
 )
 
 // newJournalFile creates the journal's file. If that fails, it returns /dev/null.

@@ -54,6 +54,17 @@ func descriptor(pid, fd int) string {
 	return target
 }
 
+// descriptors returns all that a process has open, by number.
+func descriptors(pid int) map[int]string {
+	open := map[int]string{}
+	entries, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
+	for _, entry := range entries {
+		fd, _ := strconv.Atoi(entry.Name())
+		open[fd] = descriptor(pid, fd)
+	}
+	return open
+}
+
 func isPipe(target string) bool { return strings.HasPrefix(target, "pipe:") }
 
 func (p process) program() jobend.Program {
@@ -118,6 +129,8 @@ type process struct {
 	name                        string
 	su                          bool // it is su or runuser
 	stopped                     bool // by a signal
+	forked                      bool // it has not called exec
+	status                      int  // if it is dead: its wait status
 }
 
 // describe returns p as package jobend sees it.
@@ -149,6 +162,11 @@ func stat(pid int) (p process, ok bool) {
 	p.ignored = jobend.SignalSet(number(30))
 	p.name = string(line[bytes.IndexByte(line, '(')+1 : bytes.LastIndexByte(line, ')')])
 	p.su = isSu(p.name)
+	const forkedFlag = 0x40 // PF_FORKNOEXEC
+	p.forked = number(6)&forkedFlag != 0
+	if len(fields) > 49 { // an emulator may show fewer
+		p.status = number(49)
+	}
 	p.stopped = state == "T"
 	p.dead = state == "X" || state == "Z" && threads <= 1 // the state is that of the first thread
 	return p, p.group >= 0                                // -1 while it is being reaped

@@ -23,6 +23,8 @@ type stopper struct {
 	tree    *tree
 	journal *journal
 	group   int // the command's process group
+	// wasEnding and wasLost are what the machine said at the last step that read the processes.
+	wasEnding, wasLost bool
 
 	// For enforceLease:
 	followLease func()           // tells the machine of renewals and losses
@@ -32,11 +34,14 @@ type stopper struct {
 	duringRead  sync.Mutex       // guards the machine while a read runs
 }
 
-func newStopper(cfg jobend.Config, leaseEnd time.Duration, dlm, watchdog int, shared *os.File) *stopper {
+func newStopper(cfg jobend.Config, leaseEnd time.Duration, dlm, watchdog int, shared *os.File, owned ownedJob) *stopper {
 	cfg.Group = watchdog
 	cfg.Session, _ = unix.Getsid(0)
+	if owned.owner.Exists() {
+		cfg.Owner, cfg.Session = owned.owner.Owner, owned.owner.Session
+	}
 	return &stopper{
-		machine: jobend.New(cfg, leaseEnd), tree: newTree(dlm, watchdog), journal: newJournal(shared), group: watchdog,
+		machine: jobend.New(cfg, leaseEnd), tree: newTree(dlm, watchdog, owned), journal: newJournal(shared), group: watchdog,
 		followLease: func() {},
 	}
 }
@@ -55,6 +60,10 @@ func (s *stopper) step() decision {
 	}
 	s.killGroupIfDue()
 	s.readJournal()
+	if !s.wasEnding || s.wasLost != s.machine.Lost() {
+		s.wasEnding, s.wasLost = true, s.machine.Lost()
+		s.tree.expectOrphans()
+	}
 	processes, complete := s.list(s.tree.listRelated)
 	d := s.decide(processes)
 	s.killGroupIfDue()
@@ -144,6 +153,19 @@ func (s *stopper) enter(id jobend.ID) {
 	s.tree.include(id)
 }
 
+// spare takes processes out of the job, because they wait for its release.
+func (s *stopper) spare(ids []jobend.ID) {
+	for _, id := range ids {
+		s.journal.write(record{Kind: isWaiter, PID: int32(id.PID), Started: id.Started})
+		s.forget(id)
+	}
+}
+
+func (s *stopper) forget(id jobend.ID) {
+	s.tree.addWaiter(id)
+	s.lastSeen = slices.DeleteFunc(s.lastSeen, func(p jobend.Process) bool { return p.ID == id })
+}
+
 // readJournal tells the machine what the other process knows and has done.
 func (s *stopper) readJournal() {
 	for _, r := range s.journal.news() {
@@ -160,6 +182,8 @@ func (s *stopper) readJournal() {
 		case underSu:
 			s.machine.FoundSuSession(int(r.Group))
 			s.tree.include(id)
+		case isWaiter:
+			s.forget(id)
 		case termed:
 			s.machine.Termed(int(r.Group), id)
 		}
@@ -203,6 +227,12 @@ func (s *stopper) summarize(processes []jobend.Process) string {
 
 // isForeign reports whether a process belongs to another user, as after sudo.
 func isForeign(pid int) bool { return unix.Kill(pid, 0) == unix.EPERM }
+
+// ignoresStops reports whether the ignored signals include SIGTSTP and SIGTTOU.
+func ignoresStops(ignored jobend.SignalSet) bool {
+	const stops = 1<<(unix.SIGTSTP-1) | 1<<(unix.SIGTTOU-1)
+	return ignored&stops == stops
+}
 
 // isSu reports whether a program of this name may start an ordinary command in a new session.
 func isSu(name string) bool { return name == "su" || name == "runuser" }

@@ -21,6 +21,8 @@ import (
 type Command struct {
 	Path      string
 	Args, Env []string
+	// Detached replaces Path and Args if it is not nil.
+	Detached *Detached
 	// Locks belong to one session. Losing any of them terminates the command.
 	Locks []*client.Lock
 	// HoldLimit is the locks' hold limit, or 0 if they have none.
@@ -60,19 +62,24 @@ func (c Command) config() jobend.Config {
 		span = min(span, c.HoldLimit)
 	}
 	return jobend.Config{
-		Span: span, KillAfter: c.KillAfter, KillAfterIsExplicit: c.KillAfterIsExplicit,
+		Owner: c.Detached.owner(), Span: span, KillAfter: c.KillAfter, KillAfterIsExplicit: c.KillAfterIsExplicit,
 		Linger: c.Linger, LeavesHelpers: c.LeavesHelpers, LeaveRunning: c.LeaveRunning, SpareDaemons: c.SpareDaemons,
 	}
 }
+
+// Subject returns what messages call the job.
+func (c Command) Subject() string { return Owner{Owner: c.Detached.owner()}.Subject() }
 
 // StopTime returns how long before a hold limit the job gets SIGTERM.
 func (c Command) StopTime() time.Duration { return c.config().StopTime() }
 
 // Result says how a command has ended.
 type Result struct {
-	// Code is its exit code, or NotRun. If a signal ends the wait for the processes that outlive the
+	// Code is its exit code, or NoCode. If a signal ends the wait for the processes that outlive the
 	// command (its leftovers), Code is 128 plus that signal.
 	Code int
+	// Unobserved: the owner of a detached hold has exited, and dlm could not learn how.
+	Unobserved bool
 	// OutOfTime: it has succeeded, but its leftovers had to be stopped after Command.Linger.
 	OutOfTime bool
 	// Lost is why it had to be terminated, or was never started, or else nil.
@@ -103,8 +110,9 @@ const (
 const LeftoverAdvice = "If that is work, end the script with 'wait'. If it is a service, or a helper that other jobs may share,\n" +
 	"pass --leave-running, or start it with setsid (nohup is not enough). If only this job uses it, --linger 1s stops it."
 
-// NotRun is the code that [Run] returns if it did not try to start the command.
-const NotRun = -1
+// NoCode is the code that [Run] returns if it did not try to start the command, or if a detached hold
+// has ended without an exit code.
+const NoCode = -1
 
 // WatchdogVerb is the hidden subcommand that starts the watchdog.
 const WatchdogVerb = "__guardian"

@@ -24,7 +24,7 @@ func LookPath(string) (string, error) {
 // Run requires Linux or macOS.
 func Run(c Command) (Result, error) {
 	c.Nested.close()
-	return Result{Code: NotRun}, errors.ErrUnsupported
+	return Result{Code: NoCode}, errors.ErrUnsupported
 }
 
 func identify(int) (jobend.ID, bool) { return jobend.ID{}, false }

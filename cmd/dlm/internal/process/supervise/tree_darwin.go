@@ -18,7 +18,9 @@ type tree struct {
 	listed atomic.Bool
 }
 
-func newTree(_, watchdog int) *tree { return &tree{group: watchdog, nested: map[jobend.ID]bool{}} }
+func newTree(_, watchdog int, _ ownedJob) *tree {
+	return &tree{group: watchdog, nested: map[jobend.ID]bool{}}
+}
 
 func (t *tree) track() {}
 
@@ -64,6 +66,7 @@ func (t *tree) listAll(func(jobend.Process)) (members []jobend.Process, complete
 			p.Session, _ = unix.Getsid(p.PID)
 			p.Stopped = all[i].Proc.P_stat == stopped
 			p.Ignored = jobend.SignalSet(all[i].Proc.P_sigignore)
+			p.IgnoresStops = ignoresStops(p.Ignored)
 			p.Helper = programOf(&all[i]).Helper()
 			p.Foreign = isForeign(p.PID)
 			found[p.PID], groups[p.PID] = true, p.PID == p.Group && t.nested[p.ID]

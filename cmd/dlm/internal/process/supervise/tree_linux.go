@@ -24,7 +24,9 @@ import (
 //     not do, because daemons overwrite the one and close the other.
 //
 // So a process escapes only if dlm was killed, and it had lost both its parent and its mark by then.
+// owner_linux.go has the differences for a detached hold.
 type tree struct {
+	ownedJob
 	dlm      int
 	watchdog process         // leads the command's group
 	known    map[int]process // the members that the last scan found
@@ -39,8 +41,9 @@ type tree struct {
 	reapedLeaders chan int
 }
 
-func newTree(dlm, watchdog int) *tree {
-	t := &tree{dlm: dlm, known: map[int]process{}, allPIDs: allPIDs}
+func newTree(dlm, watchdog int, owned ownedJob) *tree {
+	t := &tree{ownedJob: owned, dlm: dlm, known: map[int]process{}, allPIDs: allPIDs}
+	t.include(owned.owner.ID)
 	t.watchdog, _ = stat(watchdog)
 	t.watchdog.pid = watchdog
 	return t
@@ -105,10 +108,10 @@ func (t *tree) hasMark(pid int) (has, ok bool) {
 func (t *tree) examine(pid int) (p process, member, ok bool) {
 	p, ok = stat(pid)
 	if !ok || !p.newerThan(t.watchdog) {
-		return p, false, ok
+		return p, ok && t.isOwner(p), ok
 	}
 	known := t.known[pid].started == p.started
-	if known || p.group == t.watchdog.pid || t.isChildOfDLM(p) {
+	if known || p.group == t.watchdog.pid || t.isChildOfDLM(p) || t.isFromOwner(p) {
 		return p, true, true
 	}
 	member, ok = t.hasMark(pid)
@@ -153,7 +156,7 @@ func (t *tree) scan(list func() []int, visit func(process)) (complete bool) {
 				others[pid] = p
 			}
 		}
-		addRelatives(members, others, add)
+		addRelatives(members, others, t.owner.PID, add)
 		// A process whose parent has disappeared has a new one.
 		maps.DeleteFunc(others, func(_ int, p process) bool {
 			return p.newerThan(t.watchdog) && others[p.parent].pid == 0
@@ -164,9 +167,10 @@ func (t *tree) scan(list func() []int, visit func(process)) (complete bool) {
 }
 
 // addRelatives finds the processes in others whose parent, group leader or session leader is a member.
-// It removes each from others, and calls add for it.
-func addRelatives(members, others map[int]process, add func(process)) {
-	isMember := func(pid int) bool { return members[pid].pid != 0 && !isReplaced(members[pid]) }
+// It removes each from others, and calls add for it. The owner of a detached hold does not count, because
+// it has relatives from before the grant.
+func addRelatives(members, others map[int]process, owner int, add func(process)) {
+	isMember := func(pid int) bool { return pid != owner && members[pid].pid != 0 && !isReplaced(members[pid]) }
 	for added := true; added; {
 		added = false
 		for pid, p := range others {
@@ -210,7 +214,13 @@ func (t *tree) listAll(visit func(jobend.Process)) (members []jobend.Process, co
 	t.orphansUnknown = false
 	found := func(process) {}
 	if visit != nil {
-		found = func(p process) { visit(p.describe()) }
+		found = func(p process) {
+			if !t.isSpared(p) {
+				d := p.describe()
+				d.Helper = p.program().Helper()
+				visit(d)
+			}
+		}
 		t.visitNewest(found)
 	}
 	complete = t.scan(t.allPIDs, found)
@@ -218,6 +228,7 @@ func (t *tree) listAll(visit func(jobend.Process)) (members []jobend.Process, co
 }
 
 func (t *tree) describe() (members []jobend.Process) {
+	t.findSpared()
 	suSessions := map[int]int{}
 	for pid, p := range t.known { // including dead ones, because su is slow to reap a child that it has terminated
 		if pid == p.session && t.known[p.parent].su {
@@ -225,11 +236,12 @@ func (t *tree) describe() (members []jobend.Process) {
 		}
 	}
 	for _, pid := range slices.Sorted(maps.Keys(t.known)) {
-		if p := t.known[pid]; !p.dead {
+		if p := t.known[pid]; !p.dead && !t.spared[pid] {
 			d := p.describe()
 			d.Watchdog = pid == p.group && isWatchdog(pid)
 			d.Helper = p.program().Helper()
 			d.Ignored = p.ignored
+			d.IgnoresStops = ignoresStops(p.ignored)
 			d.Foreign = isForeign(pid)
 			d.Stopped, d.SuSession = p.stopped, suSessions[pid]
 			d.ChildOfSu = t.known[p.parent].su

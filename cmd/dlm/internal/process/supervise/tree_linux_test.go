@@ -34,7 +34,7 @@ func TestReusedIDMakesNoRelatives(t *testing.T) {
 			t.Errorf("%s: isReplaced is %t", c.name, got)
 		}
 		other, added := process{pid: noSuchPID + 1, group: c.member.pid}, false
-		addRelatives(map[int]process{c.member.pid: c.member}, map[int]process{other.pid: other}, func(process) { added = true })
+		addRelatives(map[int]process{c.member.pid: c.member}, map[int]process{other.pid: other}, 0, func(process) { added = true })
 		if added == c.replaced {
 			t.Errorf("%s: a process of its group is a member: %t", c.name, added)
 		}
@@ -62,7 +62,7 @@ func TestSignalsDoNotWaitForOtherProcesses(t *testing.T) {
 	if _, err := fmt.Fscan(out, &watchdog, &grandchild); err != nil {
 		t.Fatal(err)
 	}
-	tree := newTree(dlm.Process.Pid, watchdog)
+	tree := newTree(dlm.Process.Pid, watchdog, ownedJob{})
 	tree.allPIDs = func() []int {
 		t.Error("it reads all processes of the machine")
 		return allPIDs()

@@ -117,6 +117,9 @@ func startWatchdog(first jobend.Deadlines, env []string, journal *os.File) (*wat
 	}
 	cmd := exec.Command(self, WatchdogVerb)
 	cmd.Args[0] = "dlm-guardian"
+	if IsDetached() {
+		cmd.Args[0] = jobend.HolderName
+	}
 	cmd.Stderr = os.Stderr
 	cmd.Env = env
 	cmd.ExtraFiles = []*os.File{orders, ready, journal}
@@ -231,7 +234,9 @@ func Watchdog(stderr io.Writer, cleanUp func()) int {
 	}
 	finishReports := reportSignals()
 	_ = os.Chdir("/") // keep no file system busy
-	w := &watchdogState{stderr: stderr, stopper: newStopper(watchdogConfig(), math.MaxInt64, os.Getppid(), os.Getpid(), os.NewFile(5, "journal"))}
+	owned := watchdogsOwnedJob()
+	w := &watchdogState{stderr: stderr, subject: owned.owner.Subject()}
+	w.stopper = newStopper(watchdogConfig(), math.MaxInt64, os.Getppid(), os.Getpid(), os.NewFile(5, "journal"), owned)
 	var err error
 	w.timer, err = newAlarm()
 	if err != nil {
@@ -284,6 +289,7 @@ func reportSignals() (finish func()) {
 type watchdogState struct {
 	*stopper
 	stderr     io.Writer
+	subject    string // see Owner.Subject
 	timer      alarm
 	due        deadlines
 	buf        []byte
@@ -367,7 +373,7 @@ func (w *watchdogState) act(now time.Duration) (over bool) {
 		if w.parentGone {
 			why = "dlm has exited"
 		}
-		fmt.Fprintf(w.stderr, "dlm: watchdog: %s: terminating the command\n", why)
+		fmt.Fprintf(w.stderr, "dlm: watchdog: %s: terminating %s\n", why, w.subject)
 	}
 	if !w.termSent {
 		return false
