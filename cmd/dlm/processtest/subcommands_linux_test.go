@@ -101,7 +101,7 @@ func TestUsage(t *testing.T) {
 		says string
 	}{
 		{"lock", 2, "missing lock"},
-		{"lock a", 2, "use 'dlm acquire'"},
+		{"lock a", 2, "pass --detach"},
 		{"lock a b", 2, "missing -- before the command"},
 		{"lock a --", 2, "missing command"},
 		{"lock a --and b --and a -- c", 2, "a is named twice"},

@@ -93,7 +93,7 @@ func (p Page) globalFlagNames() string {
 		}
 		names = append(names, name)
 	}
-	return section("Global flags", []string{wrap.List("  ", 2, Width, names)})
+	return wrap.List("Global flags: ", 2, Width, names) + "\n"
 }
 
 func flagColumn(flags []*pflag.Flag) (column int) {

@@ -14,7 +14,7 @@ import (
 const Width = 80
 
 // shortExamples is the number of examples on a short screen.
-const shortExamples = 3
+const shortExamples = 2
 
 // Page is what the help says about a command.
 type Page struct {
@@ -31,7 +31,7 @@ func (p Page) Short() string {
 	examples := Examples(p.Command)
 	return join(
 		p.summary(), p.usage(), exampleSection(examples[:min(len(examples), shortExamples)]), p.subcommands(),
-		p.ownFlags(firstClause), p.globalFlagNames(), ExitTable(p.ExitCodes), p.footer(),
+		p.ownFlags(firstClause), ExitTable(p.ExitCodes), p.globalFlagNames()+p.footer(),
 	)
 }
 

@@ -16,7 +16,7 @@ func samplePage() help.Page {
 	cmd := &cobra.Command{
 		Use:     "copy FILE",
 		Long:    "Copies FILE.\n\nThe details\nfollow.\n\n  a  table\n  b  stays",
-		Example: "  tool copy a &&\n    tool copy b\n" + strings.Repeat("  tool copy c\n", 2) + "  tool copy last",
+		Example: "  tool copy a &&\n    tool copy b\n  tool copy c\n  tool copy last",
 		Run:     func(*cobra.Command, []string) {},
 	}
 	cmd.Flags().String("to", "out", "target `directory`; it must exist")
@@ -34,17 +34,14 @@ Examples:
   tool copy a &&
     tool copy b
   tool copy c
-  tool copy c
 
 Flags:
   --to directory  target directory (default "out")
 
-Global flags:
-  -v/--verbose, -h/--help
-
 Exit codes:
       0  success
 
+Global flags: -v/--verbose, -h/--help
 Run 'tool help copy' for the full text.
 `
 	if got := samplePage().Short(); got != want {

@@ -14,10 +14,8 @@ import (
 func flagGroups() []help.FlagGroup {
 	return []help.FlagGroup{
 		{Title: "Input", Flags: []string{"data", "follow"}},
-		{Title: "Waiting", Flags: []string{"try", "wait", "conflict-exit-code", "quiet"}},
-		{Title: "Modes, semaphores and pools", Flags: []string{
-			"and", "shared", "exclusive", "permits", "pool", "slot", "even-disabled", "select", "weight", "separate",
-		}},
+		{Title: "Waiting and modes", Flags: []string{"try", "wait", "conflict-exit-code", "quiet", "and", "shared", "exclusive"}},
+		{Title: "Semaphores and pools", Flags: []string{"permits", "pool", "slot", "even-disabled", "select", "weight", "separate"}},
 		{Title: "Load", Flags: []string{"workers", "sessions", "connections", "rate", "deadline", "locks", "bytes"}},
 		{Title: "Session and hold", Flags: []string{
 			"detach", "session", "token", "ttl", "hold-limit", "at-least", "lock-delay", "label", "value",

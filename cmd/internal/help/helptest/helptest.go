@@ -68,7 +68,7 @@ func checkNames(t *testing.T, cmd *cobra.Command, screen string) {
 	t.Helper()
 	lists := strings.Join(sections(screen)[3:], "\n")
 	for _, f := range flagsOf(cmd) {
-		if !regexp.MustCompile(`(?m)(^  |, |/)--` + f.Name + `([ ,]|$)`).MatchString(lists) {
+		if !regexp.MustCompile(`(?m)(^  |[,:] |/)--` + f.Name + `([ ,]|$)`).MatchString(lists) {
 			t.Errorf("--%s is not listed:\n%s", f.Name, screen)
 		}
 	}
