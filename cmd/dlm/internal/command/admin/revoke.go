@@ -67,7 +67,6 @@ func NewRevoke(g *cli.Globals) *cobra.Command {
 		Short: "Revoke a lock or a session",
 		Long:  revokeLong,
 		Example: `  dlm revoke deploy --token 3652135817330689 --why "wrong version, call Ann"
-  dlm revoke phones --slot pixel-a --why "needed for the release"
   dlm revoke --session 3933610794022698 --why "host is being replaced"
   dlm revoke deploy --token 3652135817330689 --now --why "host is dead"`,
 		Args:              f.check,
