@@ -20,8 +20,8 @@ const (
 
 // exceptions lists the imports and single names that a deterministic package may use all the same, and why.
 var exceptions = map[string]map[string]string{
-	"dlm/wal":              {"sync": twoGoroutines, "sync/atomic": twoGoroutines},
-	"dlm/internal/jwttext": {"regexp": "a match depends only on the text"},
+	"dlm/wal":                               {"sync": twoGoroutines, "sync/atomic": twoGoroutines},
+	"dlm/internal/jwttext":                  {"regexp": "a match depends only on the text"},
 	"dlm/cmd/dlm/internal/process/jobowner": {"regexp": "a match depends only on the text"},
 	"dlm/internal/acl": {
 		"time.Time": calendar, "time.Unix": calendar, "time.ParseInLocation": calendar, "time.UTC": calendar,

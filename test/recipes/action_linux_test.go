@@ -97,7 +97,8 @@ func startUnderAct(t *testing.T, act string) pipeline {
 	workflow, err := json.Marshal(map[string]any{"on": "push", "jobs": map[string]any{"test": map[string]any{
 		"runs-on": "self-hosted",
 		"steps": []workflowStep{
-			step, {Run: `test "$DLM_SLOT_NAME" = pixel; ` + work}, {Run: `dlm lock "$DLM_LOCK/inner" -- ` + work + "; dlm mark --clean"},
+			step, {Run: "nohup sleep 3600 >/dev/null 2>&1 &"}, // only a stop of it lets the device be clean
+			{Run: `test "$DLM_SLOT_NAME" = pixel; ` + work}, {Run: `dlm lock "$DLM_LOCK/inner" -- ` + work + "; dlm mark --clean"},
 		},
 	}}})
 	check(t, err)

@@ -48,21 +48,33 @@ var detachedFaults = []struct {
 	fault  fault
 	phases []phase
 }{
-	{noFault, always}, {workFails, []phase{holding}}, {revoked, []phase{holding}}, {revoked, []phase{waiting}},
-	{termToShell, always}, {termToGroup, always}, {intToGroup, always}, {childrenFirstSlow, always},
-	{ownerKilled, always}, {holderKilled, []phase{holding}}, {holderKilled, []phase{waiting}},
-	{watchdogKilled, []phase{holding}}, {callerKilled, []phase{waiting}},
-	{shortOutage, always}, {longOutage, []phase{holding}}, {tokensExpire, []phase{holding}},
+	{noFault, always},
+	{workFails, []phase{holding}},
+	{revoked, []phase{holding}},
+	{revoked, []phase{waiting}},
+	{termToShell, always},
+	{termToGroup, always},
+	{intToGroup, always},
+	{childrenFirstSlow, always},
+	{ownerKilled, always},
+	{holderKilled, []phase{holding}},
+	{holderKilled, []phase{waiting}},
+	{watchdogKilled, []phase{holding}},
+	{callerKilled, []phase{waiting}},
+	{shortOutage, always},
+	{longOutage, []phase{holding}},
+	{tokensExpire, []phase{holding}},
 }
 
 // A detachedPlan runs one recipe into one fault. Every plan first waits for its lock.
 type detachedPlan struct {
-	form    form
-	fault   fault
-	phase   phase
-	shell   string
-	wrapper string // the command line of the first work
-	ttl     time.Duration
+	form        form
+	fault       fault
+	phase       phase
+	shell       string
+	wrapper     string // the command line of the first work
+	ttl         time.Duration
+	olderGitLab bool
 }
 
 func drawDetachedPlan(f form, kind int, seed uint64) detachedPlan {
@@ -78,6 +90,7 @@ func drawDetachedPlan(f form, kind int, seed uint64) detachedPlan {
 	p := detachedPlan{
 		form: f, fault: detachedFaults[kind].fault, phase: phases[r.IntN(len(phases))],
 		shell: []string{"bash", "dash"}[r.IntN(2)], wrapper: wrappers[r.IntN(len(wrappers))], ttl: time.Hour,
+		olderGitLab: r.IntN(2) == 0,
 	}
 	if p.fault == longOutage {
 		p.ttl = 8 * time.Second
@@ -196,7 +209,11 @@ func (tr detachedTrial) script(dir string) (text string, env []string) {
 		}
 		readSection(t, "docs/pipelines.md", "Hold a lock in a GitLab job").yaml("--detach", &job)
 		lines := strings.Replace(strings.Join(append(job.Before, p.wrapper, second), "\n"), "staging --detach", flags, 1)
-		return "trap exit 1 TERM\nset -e\n: | eval \"$GITLAB_SCRIPT\"\nexit 0", []string{"GITLAB_CI=true", "GITLAB_SCRIPT=" + lines}
+		start := `(trap 'exit 1' TERM; eval "$GITLAB_SCRIPT") </dev/null`
+		if p.olderGitLab {
+			start = `: | eval "$GITLAB_SCRIPT"`
+		}
+		return "trap 'exit 1' TERM\nset -e\n" + start + "\nexit 0", []string{"GITLAB_CI=true", "GITLAB_SCRIPT=" + lines}
 	}
 	step := manualsAction(t, tr.lock)
 	step.With["ttl"] = p.ttl.String()

@@ -30,15 +30,19 @@ func runDetachCases(t *testing.T, cases map[string]labCase) {
 
 func TestDetachedHold(t *testing.T) {
 	runDetachCases(t, map[string]labCase{
-		"it lasts until the release": {`
+		"it lasts until the release": {
+			`
 			take a; echo "held $DLM_LOCK"; dlm check -q; dlm renew >/dev/null; dlm append a file --data x
 			dlm lock a -- true; (unset DLM_HELD DLM_HOLD DLM_SESSION; busy); dlm locks a | grep "/$$"
 			dlm release; dlm lock a --try -- true; exits 70 dlm release; ulimit -x`,
-			[]string{"held a", "reusing it", "released a (token", "has already ended", "unlimited"}},
-		"or until the script and its work have ended": {`
+			[]string{"held a", "reusing it", "released a (token", "has already ended", "unlimited"},
+		},
+		"or until the script and its work have ended": {
+			`
 			script 'take a; sh -c "$work" &'
 			dash script.sh 2>said; await grep -q 'keeping the lock' said; busy; touch finish; next ls done; dlm history a`,
-			[]string{"done", "script.sh"}},
+			[]string{"done", "script.sh"},
+		},
 		"a release waits for work, but not for filters or older processes": {`
 			script 'sleep 600 >/dev/null 2>&1 & older=$!
 				take a; exec > >(while read -r line; do echo "> $line"; done)
@@ -74,6 +78,18 @@ func TestDetachedHold(t *testing.T) {
 			take a; test -z "${DLM_SLOT_NAME+set}"; exits 2 dlm release --clean; dlm release
 			script 'take phones --select name=pixel; dlm mark --clean; kill $$'
 			exits 143 sh script.sh; dirty 1`, []string{"moto: rack3", "The lock is still held", "dirty despite"}},
+		"a loss spares the dlm of another hold": {`
+			script 'trap "dlm release a; dlm release b" EXIT; trap "exit 143" TERM; take a; take b; sh -c "$work"'
+			sh script.sh & await test -e ready; dlm revoke a >/dev/null; wait $! || true; dlm lock b --try -- true`, []string{"released b"}},
+		"a called script must name it": {`
+			take a; script 'dlm release'; exits 2 sh script.sh; script 'dlm release a'; sh script.sh
+			take a; (timeout 600 dlm release; true)`, []string{"belongs to the script that has called this one"}},
+		"the script leaves the job with its release": {`
+			take a 2>said; sh -c "$work" & await test -e ready
+			dlm release & await grep -q 'keeping the lock' said; kill $!
+			sleep 600 >/dev/null 2>&1 & touch finish; (unset ${!DLM_H@} DLM_SESSION; next true); kill $!`, []string{""}},
+		"a release with a redirection does not wait for a filter": {`
+			script 'take a; rest() { dlm release >/dev/null; }; rest | cat; echo done'; dash script.sh`, []string{"done"}},
 		"it keeps none of the script's descriptors": {`
 			exec 9>file; flock 9; take a; exec 9>&-; flock -n file true; dlm release`, []string{"released a"}},
 	})
@@ -86,17 +102,22 @@ func TestDetachRefuses(t *testing.T) {
 			script 'set -o pipefail; take a | cat'; refused bash script.sh
 			script '(take a)'; refused bash script.sh
 			script 'echo | while read -r line; do take a; done'; export GITLAB_CI=true
-			bash -c ': | eval ". ./lib; take a; dlm release"'
-			refused bash -c 'set -o pipefail; : | eval "bash script.sh; exit \$?"'`, []string{"end with this subshell", "released a"}},
+			for form in ': | eval "$job"' '(eval "$job") </dev/null'; do
+				echo "set -o pipefail; $form; exit" >runner
+				job='. ./lib; take a; dlm release' bash <runner
+				job='bash script.sh; exit' refused bash <runner; job='. ./script.sh; exit' refused bash <runner
+			done`, []string{"end with this subshell", "released a"}},
 		"a step, but not the script that it calls": {refused + `
 			script 'take a; dlm release'; mkdir -p ws@tmp/durable-0a1b; cp script.sh ws@tmp/durable-0a1b
 			refused sh -e ws@tmp/durable-0a1b/script.sh
 			refused env GITHUB_ACTIONS=true bash script.sh
 			GITHUB_ACTIONS=true bash -c 'bash script.sh; true'`, []string{"end with this step", "released a"}},
-		"another reader": {refused + `
+		"another reader": {
+			refused + `
 			refused sh -c 'dlm lock a --detach >code'; refused dlm lock a --detach=github
 			refused bash -c 'e=$(dlm lock a --detach 2>&1) || { code=$?; echo "$e" >&2; exit $code; }'`,
-			[]string{"a shell must read", "unknown runner", "remove 2>&1"}},
+			[]string{"a shell must read", "unknown runner", "remove 2>&1"},
+		},
 		"a lock that the script has": {refused + `
 			script 'take a'; refused dlm lock a -- sh script.sh`, []string{"already runs under"}},
 	})
@@ -113,6 +134,11 @@ func TestDetachedHoldKeepsWorkUnderSu(t *testing.T) {
 			script 'take a; ` + su + ` "$work" & until test -e ready; do :; done'
 			sh script.sh 2>said; await grep -q 'keeping the lock' said; busy
 			dlm revoke a >/dev/null; next ls termed`, []string{"termed"}}
+	}
+	for name, start := range map[string]string{"runuser": "runuser -u root --", "sudo": "env -i SUDO_COMMAND=sh bash -c 'ulimit -x hard; exec \"$@\"' -"} {
+		cases["the orphan of "+name] = labCase{`
+			take a 2>said; ` + start + ` sh -c "($work) &"; await test -e ready
+			dlm release & await grep -q 'keeping the lock' said; touch finish; wait $!; ls done`, []string{"done"}}
 	}
 	runDetachCases(t, cases)
 }

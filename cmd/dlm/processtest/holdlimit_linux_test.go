@@ -9,14 +9,18 @@ import (
 
 func TestTimeToStopBeforeAHoldLimit(t *testing.T) {
 	runLabCases(t, map[string]labCase{
-		"it takes at most half": {`
+		"it takes at most half": {
+			`
 			exits 2 dlm lock a --hold-limit 1m --kill-after 31s -- touch ran; exits 1 test -e ran
 			dlm lock a --ttl 40s --hold-limit 1h --kill-after 30m -- true`,
-			[]string{"more than half of the hold limit", "SIGTERM after 29m58s, which leaves it --kill-after 30m"}},
-		"renew refuses a limit, and keeps the old one": {`
+			[]string{"more than half of the hold limit", "SIGTERM after 29m58s, which leaves it --kill-after 30m"},
+		},
+		"renew refuses a limit, and keeps the old one": {
+			`
 			dlm lock a --ttl 1h --hold-limit 2h -- sh -c 'dlm renew --hold-limit 11s; test $? = 2 && dlm renew --hold-limit 1h'
 			exits 2 dlm lock a --ttl 1h --kill-after 10m -- dlm renew --hold-limit 19m`,
-			[]string{"11s leaves no time to work, because dlm stops the job 10s before", "more than half of the hold limit of 19m"}},
+			[]string{"11s leaves no time to work, because dlm stops the job 10s before", "more than half of the hold limit of 19m"},
+		},
 	})
 }
 

@@ -24,7 +24,8 @@ type detachedHold struct {
 	confirmed chan struct{} // closed when the caller has printed the variables
 	left      chan struct{} // closed when it has exited without that
 
-	ended   chan struct{} // closed when the locks are released, and outcome is set
+	stuck   context.Context // ends when the job has processes that dlm cannot stop
+	ended   chan struct{}   // closed when the locks are released, and outcome is set
 	outcome error
 	// mu is held for reading while a `dlm release` waits, so that this process does not exit before its reply.
 	mu      sync.RWMutex
@@ -42,7 +43,11 @@ func newDetachedHold() (*detachedHold, error) {
 	d := &detachedHold{
 		job: job, caller: caller, confirmed: make(chan struct{}), left: make(chan struct{}), ended: make(chan struct{}),
 	}
-	job.Ready = d.deliver
+	stuck, giveUp := context.WithCancelCause(context.Background())
+	d.stuck, job.Ready = stuck, d.deliver
+	job.OnStuck = func(processes string) {
+		giveUp(fmt.Errorf("dlm may not stop %s, which runs as another user. The lock stays held until that has ended", processes))
+	}
 	enclosing.ForgetEnded()
 	go func() {
 		if n, _ := caller.Read(make([]byte, 1)); n == 1 {
@@ -99,9 +104,21 @@ func (d *detachedHold) release(pid int, reply func(error)) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	d.job.Release(pid)
-	<-d.ended
-	reply(d.outcome)
-	d.replied.Store(true)
+	select {
+	case <-d.ended:
+		reply(d.outcome)
+		d.replied.Store(true)
+	case <-d.stuck.Done():
+		reply(context.Cause(d.stuck))
+	}
+}
+
+// script implements enclosing.Job.Script.
+func (d *detachedHold) script() int {
+	if d.job.Owner.Runner {
+		return 0
+	}
+	return d.job.Owner.PID
 }
 
 // releasedLine ends the log of a hold that has lasted until its release. The action's post step looks

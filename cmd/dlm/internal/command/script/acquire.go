@@ -188,8 +188,11 @@ func acquireInSession(
 			if err := checkRevocations(ctx, g, attached.Session); err != nil {
 				return err
 			}
-			return exit.Errorf(exit.NotAcquired,
-				"session %d already holds %q (token %d); there is no need to acquire it again", session, name, h.Token)
+			advice := "there is no need to acquire it again"
+			if len(l.NamedSlots()) > 0 {
+				advice = "to take further slots, acquire them in a session of their own"
+			}
+			return exit.Errorf(exit.NotAcquired, "session %d already holds %q (token %d); %s", session, name, h.Token, advice)
 		}
 		if l != nil { // granted in the previous iteration, or while another command was attached
 			v, err := renewAll(ctx, g, attached, l, f.HoldLimit)

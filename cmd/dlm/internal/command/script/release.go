@@ -1,11 +1,9 @@
 package script
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -47,7 +45,7 @@ func NewRelease(g *cli.Globals) *cobra.Command {
 lost, prints the reason and exits with 70.
 
 After 'dlm lock --detach', it first waits for the script's background processes, as 'dlm lock' does after
-a success, and then releases all locks of that hold.
+a success, and then releases all locks of that hold. Another script than the one that took it must pass NAME.
 
 Releasing a revoked lock acknowledges that the script has stopped, so the next holder gets the lock
 immediately. Other revoked locks of the session stay blocked until they are released too. If the whole
@@ -98,7 +96,7 @@ nothing. For a hold without named slots, both flags exit with 2 and release noth
 // release ends a detached hold, or else one of `dlm acquire`.
 func release(g *cli.Globals, f *scripthold.Flags, name string, to uint64, marks slotMarks) (ReleaseView, error) {
 	if *f == (scripthold.Flags{}) && to == 0 {
-		v, err := releaseDetached(cmp.Or(name, os.Getenv("DLM_LOCK")), marks)
+		v, err := releaseDetached(name, marks)
 		if !errors.Is(err, enclosing.ErrNotDetached) {
 			return v, err
 		}

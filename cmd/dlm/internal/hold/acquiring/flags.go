@@ -61,7 +61,7 @@ func (f *Flags) Add(g *cli.Globals, cmd *cobra.Command, hold bool) {
 		f.AddPermits(flags)
 		f.addSelect(g, cmd)
 		flags.Var(cmdline.Duration(&f.HoldLimit), "hold-limit",
-			"expire the lock after this long, despite renewals; by default there is no limit")
+			"expire the lock after this long, despite renewals; a job is stopped up to 10s earlier; by default there is no limit")
 		flags.Var(cmdline.Duration(&f.LockDelay), "lock-delay", "grant a lost lock to nobody for this long")
 	}
 }

@@ -76,7 +76,8 @@ func (f *Flags) FindAttachable(name string) (Hold, error) {
 	case err != nil:
 		return h, err
 	case h.Session == 0:
-		return h, exit.Usagef("missing session: pass --session, or set DLM_SESSION with 'dlm acquire --export'")
+		return h, exit.Usagef("missing session: pass --session with the ID that 'dlm locks' shows, " +
+			"or evaluate the output of 'dlm acquire --export' in this shell")
 	}
 	return h, enclosing.RefuseSession(h.Session)
 }

@@ -67,6 +67,6 @@ func dotnetHelper(args []string) Helper {
 
 // isIdleHelper reports whether p counts as a daemon, whatever its session.
 func (m *Machine) isIdleHelper(p Process) bool {
-	succeeded := m.phase != lost && m.leftovers.succeeded && m.leftovers.cut == Uncut
+	succeeded := m.phase != lost && m.leftovers.certain && m.leftovers.cut == Uncut
 	return p.PID != m.command && p.Helper != NoHelper && (p.Helper != BuildNode || succeeded)
 }

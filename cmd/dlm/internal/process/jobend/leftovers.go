@@ -29,13 +29,14 @@ const (
 // leftovers is the state of the wait for the leftovers. There is no such wait if the job was cancelled.
 type leftovers struct {
 	allowed   time.Duration // how long they may run after the command's exit
-	succeeded bool          // the command has exited with 0
+	succeeded bool          // the command has exited with 0, or may have
+	certain   bool          // it has
 	named     bool          // Decision.Awaited has listed them
 	cut       Cut
 }
 
 func newLeftovers(cfg Config, how Exit) leftovers {
-	l := leftovers{allowed: min(max(cfg.Linger, leastLinger), never/2), succeeded: how == Success}
+	l := leftovers{allowed: min(max(cfg.Linger, leastLinger), never/2), succeeded: how != Failure, certain: how == Success}
 	if !l.succeeded {
 		l.allowed = min(l.allowed, settleTime)
 	}

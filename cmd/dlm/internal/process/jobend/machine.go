@@ -108,7 +108,7 @@ type Machine struct {
 func New(cfg Config, leaseEnd time.Duration) *Machine {
 	return &Machine{
 		cfg: cfg, lease: lease{span: cfg.Span, end: leaseEnd, limitEnd: never}, killAt: never,
-		members: members{nested: map[ID]bool{}, attached: map[ID]int{}, groups: map[int]bool{}, helpers: map[int]bool{}},
+		members: members{nested: map[ID]bool{}, attached: map[ID]int{}, groups: map[int]bool{}, helpers: map[int]bool{}, steps: map[int]bool{}},
 		su:      newSuSessions(),
 		terms:   terms{processes: map[ID]bool{}, groups: map[int]bool{}, forwarded: map[int]bool{}, hungUp: map[ID]bool{}},
 	}
@@ -214,6 +214,7 @@ type Exit int
 const (
 	Success Exit = iota
 	Failure      // any other exit code, or a crash
+	Unknown      // a detached hold has ended, and its job may have succeeded or not
 	Stopped      // by SIGHUP, SIGINT, SIGQUIT, SIGTERM or SIGKILL
 )
 
@@ -232,7 +233,7 @@ func (m *Machine) Exited(now time.Duration, how Exit) {
 		m.gotOther, m.others = false, 0 // the command has handled it
 		m.begin(exited, now, never)
 		m.leftovers = newLeftovers(m.cfg, how)
-		if how == Success {
+		if m.leftovers.succeeded {
 			m.su.succeeded()
 		}
 	}
@@ -283,6 +284,7 @@ func (m *Machine) Step(now time.Duration, processes []Process) Decision {
 	if !m.NeedsTable() {
 		return d
 	}
+	m.findStepSessions(t)
 	m.members.update(t, m.inScope)
 	m.observe(now, t)
 	d.UnderSu = m.newUnderSu(t)

@@ -52,6 +52,7 @@ type members struct {
 	attached map[ID]int   // their descendants, each with the session that it must stay in to count
 	groups   map[int]bool // the process groups that a member of the job leads or has led
 	helpers  map[int]bool // the process groups in which a helper has been seen
+	steps    map[int]bool // whether a session is that of a runner's step; see findStepSessions
 }
 
 func (s *members) isNested(p Process) bool { return s.nested[p.ID] }
@@ -87,12 +88,15 @@ func (m *Machine) inSession(p Process) bool {
 	if m.isIdleHelper(p) {
 		return false
 	}
-	return p.Session == m.cfg.Session || m.command != 0 && p.Session == m.command || m.su.has(p)
+	isCommands := m.command != 0 && p.Session == m.command
+	return p.Session == m.cfg.Session || isCommands || m.members.steps[p.Session] || m.su.has(p)
 }
 
 // inScope reports whether a process is one that the current phase has to stop, or to wait for.
 func (m *Machine) inScope(p Process) bool {
 	switch {
+	case p.Helper == Holder: // it ends with its own owner, and must protect that until then
+		return false
 	case m.phase == lost:
 		return !m.cfg.SpareDaemons || m.inSession(p) || m.members.belongsToNested(p)
 	case m.phase == cancelled:

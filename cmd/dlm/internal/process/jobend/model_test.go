@@ -66,6 +66,7 @@ type world struct {
 	released         bool
 	orphaned         bool // dlm was killed
 
+	lastAtEnding   int // the newest process when the ending began
 	lastBeforeTerm int // the newest process when a runner's job got its first SIGTERM
 
 	received    SignalSet // by dlm or by the command's group
@@ -196,6 +197,7 @@ func (w *world) checkVerdict() {
 
 func (w *world) begin(e ending, killAt time.Duration) {
 	w.ending, w.endingAt, w.killAt, w.wake = e, w.now, killAt, w.now
+	w.lastAtEnding = w.lastPID
 }
 
 // act lets a process do something.
@@ -320,11 +322,13 @@ func (w *world) isLeftover(p *proc) bool { return !w.isDaemon(p) && !w.cfg.Leave
 
 // isShellToEnd reports whether p is an interactive shell that must not wait for SIGKILL.
 func (w *world) isShellToEnd(p *proc) bool {
-	return w.ending == loss && p.IgnoresStops && p.Group == p.PID && !w.isDaemon(p) && p.hangups == 0
+	return w.ending == loss && p.IgnoresStops && p.Group == p.PID && !w.isDaemon(p) && p.hangups == 0 &&
+		!w.cfg.Owner.Runner
 }
 
+// hasChildInJob ignores the children that a shell has started since the loss.
 func (w *world) hasChildInJob(p *proc) bool {
-	return slices.ContainsFunc(w.procs, func(q *proc) bool { return q.Parent == p.PID && w.inJob(q) })
+	return slices.ContainsFunc(w.procs, func(q *proc) bool { return q.Parent == p.PID && w.inJob(q) && q.PID <= w.lastAtEnding })
 }
 
 func (w *world) checkShells() {
@@ -421,7 +425,7 @@ func (w *world) step() {
 }
 
 func (w *world) deliver(s Signal, p *proc) {
-	if !s.Forwarded && !w.mayStop(p) {
+	if (!s.Forwarded || p.Helper == Idle) && !w.mayStop(p) {
 		w.fatalf("%+v reaches %+v, which is not part of the job, or still has time", s, *p)
 	}
 	w.stopped = true

@@ -10,6 +10,8 @@ type Owner struct {
 	Group int
 	// Runner: it is a CI system's runner, whose children are the steps of one build.
 	Runner bool
+	// SessionPerStep: that runner starts each step in a Unix session of its own, as act does.
+	SessionPerStep bool
 }
 
 // Exists reports whether the hold is detached.
@@ -18,6 +20,20 @@ func (o Owner) Exists() bool { return o.PID != 0 }
 // isCommandsGroup reports whether the job's first process runs in this process group.
 func (m *Machine) isCommandsGroup(group int) bool {
 	return group == m.cfg.Group || group == m.cfg.Owner.Group
+}
+
+// findStepSessions adds the sessions of a runner's steps to the job. A step that has ended leaves a
+// session without a leader, whereas setsid leaves its leader running.
+func (m *Machine) findStepSessions(t table) {
+	if !m.cfg.Owner.SessionPerStep {
+		return
+	}
+	for _, p := range t.processes {
+		leader, runs := t.byPID[p.Session]
+		if _, known := m.members.steps[p.Session]; !known {
+			m.members.steps[p.Session] = !runs || leader.Parent == m.cfg.Owner.PID
+		}
+	}
 }
 
 // termable returns the processes that may get SIGTERM.

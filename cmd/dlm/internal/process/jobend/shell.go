@@ -10,13 +10,15 @@ func (p Process) IsInteractiveShell() bool { return p.Group == p.PID && p.Ignore
 // awaitsHangup reports whether p is an interactive shell that SIGHUP has yet to end. Daemons often ignore
 // the same signals, and are excluded.
 func (m *Machine) awaitsHangup(p Process) bool {
-	return m.phase == lost && p.IsInteractiveShell() && m.inSession(p) && !m.terms.hungUp[p.ID]
+	return m.phase == lost && p.IsInteractiveShell() && m.inSession(p) && !m.terms.hungUp[p.ID] && !m.cfg.Owner.Runner
 }
 
-// dueHangups returns a SIGHUP for each such shell that has no child left in the job.
+// dueHangups returns a SIGHUP for each such shell whose jobs from before the loss have ended. It waits
+// for no later job, because a loop starts one after the other.
 func (m *Machine) dueHangups(job []Process) (signals []Signal) {
 	for _, shell := range job {
-		if m.awaitsHangup(shell) && !some(job, func(p Process) bool { return p.Parent == shell.PID }) {
+		isCleaningUp := func(p Process) bool { return p.Parent == shell.PID && m.terms.earlier[p.ID] }
+		if m.awaitsHangup(shell) && !some(job, isCleaningUp) {
 			m.terms.hungUp[shell.ID] = true
 			signals = append(signals, Signal{Hangup: true, Group: shell.Group, PID: shell.PID})
 		}

@@ -89,9 +89,21 @@ func (m *Machine) forwardTerms(t table) (signals []Signal) {
 		for _, group := range groups {
 			if !m.terms.own && m.phase != lost {
 				m.terms.forwarded[group] = true
-				signals = append(signals, Signal{Group: group, Termed: m.recordTerm(group, t.group(group)), Forwarded: true})
+				signals = append(signals, m.forwardTo(group, t.group(group))...)
 			}
 		}
+	}
+	return signals
+}
+
+// forwardTo returns a forwarded SIGTERM for a group. It leaves out idle helpers, which other jobs may share.
+func (m *Machine) forwardTo(group int, members []Process) (signals []Signal) {
+	isShared := func(p Process) bool { return p.Helper == Idle && m.isIdleHelper(p) }
+	if !some(members, isShared) {
+		return []Signal{{Group: group, Termed: m.recordTerm(group, members), Forwarded: true}}
+	}
+	for _, p := range slices.DeleteFunc(slices.Clone(members), isShared) {
+		signals = append(signals, Signal{Group: group, PID: p.PID, Termed: m.recordTerm(group, []Process{p}), Forwarded: true})
 	}
 	return signals
 }
@@ -198,8 +210,7 @@ func (m *Machine) Kill(p Process) []Signal {
 	}
 	one := Signal{Kill: true, Group: p.Group, PID: p.PID}
 	mayShareGroup := m.members.belongsToNested(p) && !m.members.groups[p.Group]
-	sparesHelper := m.members.helpers[p.Group] && (m.phase != lost || m.cfg.SpareDaemons)
-	if p.Group == m.cfg.Group || !m.ownsGroup(p) || mayShareGroup || sparesHelper {
+	if p.Group == m.cfg.Group || !m.ownsGroup(p) || mayShareGroup || m.members.helpers[p.Group] {
 		return []Signal{one}
 	}
 	return []Signal{{Kill: true, Group: p.Group}, one}

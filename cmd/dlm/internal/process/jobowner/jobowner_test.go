@@ -25,7 +25,7 @@ func TestScript(t *testing.T) {
 		return func(l []Process) { l[script].Args = []string{"sh", "-e", file} }
 	}
 	gitLab := func(l []Process) {
-		l[dlm].Env, l[script].Forked, l[script].Pipes[stdin] = []string{"GITLAB_CI=true"}, true, "pipe:[2]"
+		l[dlm].Env, l[script].Forked, l[script].Input = []string{"GITLAB_CI=true"}, true, "/dev/null"
 	}
 	for name, c := range map[string]struct {
 		change func(line []Process)
@@ -42,7 +42,8 @@ func TestScript(t *testing.T) {
 		"interactive":        {func(l []Process) { l[script].Group, l[script].IgnoresStops = 20, true }, ErrInteractive},
 		"GitLab":             {gitLab, nil},
 		"a loop elsewhere":   {func(l []Process) { gitLab(l); l[dlm].Env = nil }, ErrSubshell},
-		"GitLab's child":     {func(l []Process) { gitLab(l); l[caller].Pipes[stdin] = "pipe:[2]" }, ErrSubshell},
+		"GitLab before 19":   {func(l []Process) { gitLab(l); l[script].Input, l[script].Pipes[stdin] = "pipe:[2]", "pipe:[2]" }, nil},
+		"GitLab's child":     {func(l []Process) { gitLab(l); l[caller].Forked = true }, ErrSubshell},
 		"GitHub":             {runs("/home/runner/work/_temp/0b9e4a6c-1d1f-4c43-9d0e-5a5b1f0c7e11.sh"), ErrStep},
 		"a container job":    {runs("/__w/_temp/0b9e4a6c-1d1f-4c43-9d0e-5a5b1f0c7e11.sh"), ErrStep},
 		"a fetched script":   {runs("/home/runner/work/_temp/install.sh"), nil},

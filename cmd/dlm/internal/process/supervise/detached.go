@@ -36,6 +36,8 @@ type Detached struct {
 	Owner Owner
 	// Ready is called with Command.Env once the job may begin. An error means that it will not.
 	Ready func(env []string) error
+	// OnStuck is called, perhaps repeatedly, while only processes of another user keep the job from ending.
+	OnStuck func(processes string)
 
 	exited   chan struct{} // closed when the owner has exited
 	status   *int          // then its wait status, if that is known

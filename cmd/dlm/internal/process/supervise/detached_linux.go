@@ -36,8 +36,13 @@ func FindOwner(runner bool) (Owner, error) {
 	if err == nil {
 		_, err = unusedMarkLimit(p.PID)
 	}
-	return Owner{Owner: jobend.Owner{ID: p.ID, Group: p.Group, Runner: runner}, Session: p.Session, Title: p.Title()}, err
+	owner := jobend.Owner{ID: p.ID, Group: p.Group, Runner: runner, SessionPerStep: runner && p.Name == jobowner.Act}
+	return Owner{Owner: owner, Session: p.Session, Title: p.Title()}, err
 }
+
+// IsCalledBy reports whether the script with this process ID has called this process itself, rather than
+// through another script.
+func IsCalledBy(script int) bool { return jobowner.IsCalledBy(ancestry(), script) }
 
 // ancestry describes this process, its parent, and so on.
 func ancestry() (line []jobowner.Process) {
@@ -45,7 +50,7 @@ func ancestry() (line []jobowner.Process) {
 	for p, ok := stat(os.Getpid()); ok; p, ok = stat(p.parent) {
 		a := jobowner.Process{
 			Process: p.describe(), Name: p.name, Args: arguments(p.pid), Env: environment(p.pid), Forked: p.forked,
-			Pipes: descriptors(p.pid),
+			Pipes: descriptors(p.pid), Input: descriptor(p.pid, 0),
 		}
 		a.Foreign, a.IgnoresStops = isForeign(p.pid), ignoresStops(p.ignored)
 		a.Program, _ = os.Readlink(fmt.Sprintf("/proc/%d/exe", p.pid))

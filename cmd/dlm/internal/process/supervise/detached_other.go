@@ -12,6 +12,9 @@ var errNeedsLinux = errors.New("only on Linux can dlm find the processes that a 
 // FindOwner requires Linux.
 func FindOwner(bool) (Owner, error) { return Owner{}, errNeedsLinux }
 
+// IsCalledBy requires Linux.
+func IsCalledBy(int) bool { return false }
+
 // StartDetached requires Linux.
 func StartDetached(Owner) (*os.Process, *os.File, error) { return nil, nil, errNeedsLinux }
 

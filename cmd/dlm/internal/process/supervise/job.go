@@ -42,7 +42,8 @@ type job struct {
 	// For a detached hold:
 	ownerExited <-chan struct{}
 	releases    <-chan int
-	unobserved  bool // see Result
+	unmark      func() // removes the mark from the owner
+	unobserved  bool   // see Result
 
 	code      int
 	interrupt Interrupt
@@ -184,6 +185,9 @@ func (j *job) wait() {
 		j.checkLease()
 		d := j.step()
 		j.report(d)
+		if j.Detached != nil {
+			j.giveUpOnForeign(d)
+		}
 		if j.outlived == "" {
 			j.outlived = j.summarize(j.machine.Survivors())
 		}

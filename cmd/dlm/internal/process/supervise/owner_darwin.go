@@ -13,6 +13,7 @@ func (j *job) prepareDetached() []string { return nil }
 func (j *job) runDetached() error        { return errNeedsLinux }
 func (j *job) onOwnerExit()              {}
 func (j *job) onRelease(int)             {}
+func (j *job) giveUpOnForeign(decision)  {}
 
 func (t *tree) expectOrphans()      {}
 func (t *tree) addWaiter(jobend.ID) {}

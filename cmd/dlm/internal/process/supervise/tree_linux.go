@@ -111,11 +111,11 @@ func (t *tree) examine(pid int) (p process, member, ok bool) {
 		return p, ok && t.isOwner(p), ok
 	}
 	known := t.known[pid].started == p.started
-	if known || p.group == t.watchdog.pid || t.isChildOfDLM(p) || t.isFromOwner(p) {
+	if known || p.group == t.watchdog.pid || t.isChildOfDLM(p) {
 		return p, true, true
 	}
 	member, ok = t.hasMark(pid)
-	return p, member, ok
+	return p, member || ok && t.isFromOwner(p), ok
 }
 
 func (t *tree) isChildOfDLM(p process) bool {
