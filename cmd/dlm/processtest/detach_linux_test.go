@@ -135,10 +135,12 @@ func TestDetachedHoldKeepsWorkUnderSu(t *testing.T) {
 			sh script.sh 2>said; await grep -q 'keeping the lock' said; busy
 			dlm revoke a >/dev/null; next ls termed`, []string{"termed"}}
 	}
-	for name, start := range map[string]string{"runuser": "runuser -u root --", "sudo": "env -i SUDO_COMMAND=sh bash -c 'ulimit -x hard; exec \"$@\"' -"} {
+	const likeSudo = `env -i SUDO_COMMAND=sh bash -c "ulimit -x hard; exec \"\$@\"" -`
+	for name, start := range map[string]string{"runuser": "runuser -u root --", "sudo": likeSudo} {
+		// In a process group of its own, because other tests' holds would take sudo's orphan for theirs.
 		cases["the orphan of "+name] = labCase{`
-			take a 2>said; ` + start + ` sh -c "($work) &"; await test -e ready
-			dlm release & await grep -q 'keeping the lock' said; touch finish; wait $!; ls done`, []string{"done"}}
+			script 'take a; ` + start + ` sh -c "($work) &"; await test -e ready; dlm release; ls done'
+			setsid -w sh script.sh 2>said & await grep -q 'keeping the lock' said; touch finish; wait $!`, []string{"done"}}
 	}
 	runDetachCases(t, cases)
 }

@@ -77,7 +77,7 @@ func (f *Flags) FindAttachable(name string) (Hold, error) {
 		return h, err
 	case h.Session == 0:
 		return h, exit.Usagef("missing session: pass --session with the ID that 'dlm locks' shows, " +
-			"or evaluate the output of 'dlm acquire --export' in this shell")
+			"or set DLM_SESSION, as 'dlm acquire --export' does")
 	}
 	return h, enclosing.RefuseSession(h.Session)
 }
