@@ -255,7 +255,7 @@ var prelude = map[string]string{
 	"rights withdraw": `dlm rights token ci`,
 	"pools":           `dlm pools set gpus --size 4`,
 	"pools disable":   `dlm pools set gpus --size 4`,
-	"pools enable":    `dlm pools set gpus --size 4`,
+	"pools enable":    `dlm pools set gpus --size 4; dlm pools disable gpus 2 3 --why "new driver"`,
 	"pools rm":        `dlm pools set gpus --size 4`,
 }
 
