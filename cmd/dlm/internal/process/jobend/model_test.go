@@ -92,8 +92,8 @@ func newWorld(t *rapid.T) *world {
 	}
 	first := Process{ID: ID{PID: dlmPID}, Group: watchdogPID, Session: callerPID}
 	if kind := rapid.SampledFrom([]string{"command", "command", "script", "runner"}).Draw(t, "job"); kind != "command" {
-		first.Group = callerPID
-		cfg.Owner = Owner{ID: ID{commandPID, 1}, Group: callerPID, Runner: kind == "runner"}
+		first.Group = rapid.SampledFrom([]int{callerPID, commandPID}).Draw(t, "the owner's group")
+		cfg.Owner = Owner{ID: ID{commandPID, 1}, Group: first.Group, Runner: kind == "runner"}
 	}
 	w := &world{t: t, cfg: cfg, m: New(cfg, cfg.Span), now: time.Second, killAt: never, lastPID: commandPID - 1}
 	w.fork(&proc{Process: first})
@@ -397,7 +397,7 @@ func (w *world) step() {
 	before := slices.Clone(w.procs)
 	var killed []*proc
 	for _, s := range d.Signals {
-		if s.PID == 0 && (s.Group == callerPID || s.Kill && s.Group == watchdogPID) {
+		if s.PID == 0 && (s.Group == callerPID || s.Group == w.cfg.Owner.Group || s.Kill && s.Group == watchdogPID) {
 			w.fatalf("%+v reaches dlm or the watchdog", s)
 		}
 		if s.Forwarded {
