@@ -126,7 +126,8 @@ func (s *Source) renew() {
 func (s *Source) record(fetched token, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.failure = err; err == nil {
+	s.failure = err
+	if err == nil {
 		s.newest = fetched
 	}
 	s.announce()

@@ -69,7 +69,8 @@ func (r *run) checkFlags(cmd *cobra.Command) error {
 }
 
 func (r *run) setOwner(cmd *cobra.Command, o acquiring.Owner) (err error) {
-	if r.opts, err = r.Options(cmd, o); err != nil {
+	r.opts, err = r.Options(cmd, o)
+	if err != nil {
 		return err
 	}
 	return r.checkSlotFlags(r.names)
@@ -83,7 +84,8 @@ func (r *run) startCommand(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if r.path, err = supervise.LookPath(r.argv[0]); err != nil {
+	r.path, err = supervise.LookPath(r.argv[0])
+	if err != nil {
 		if len(r.argv) == 1 && strings.ContainsAny(r.argv[0], " ;|&<>$") {
 			err = fmt.Errorf("%w\nPass the command and its arguments as separate words. "+
 				"To run a shell command line, use: -- sh -c '...'", err)
@@ -101,7 +103,8 @@ func (r *run) startCommand(cmd *cobra.Command) error {
 }
 
 func (r *run) startDetached(cmd *cobra.Command) (err error) {
-	if r.detached, err = newDetachedHold(); err != nil {
+	r.detached, err = newDetachedHold()
+	if err != nil {
 		return err
 	}
 	owner := r.detached.job.Owner

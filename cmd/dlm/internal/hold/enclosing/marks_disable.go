@@ -45,7 +45,8 @@ func (m *marks) startDisabling(l *client.Lock) *disabling {
 		err := l.DisableSlots(context.Background(), d.why)
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if d.err = err; err == nil {
+		d.err = err
+		if err == nil {
 			m.machine.Confirmed(d.why)
 		}
 		close(d.done)

@@ -10,7 +10,10 @@ func (p Process) IsInteractiveShell() bool { return p.Group == p.PID && p.Ignore
 // awaitsHangup reports whether p is an interactive shell that SIGHUP has yet to end. Daemons often ignore
 // the same signals, and are excluded.
 func (m *Machine) awaitsHangup(p Process) bool {
-	return m.phase == lost && p.IsInteractiveShell() && m.inSession(p) && !m.terms.hungUp[p.ID] && !m.cfg.Owner.Runner
+	if m.phase != lost || m.cfg.Owner.Runner {
+		return false
+	}
+	return p.IsInteractiveShell() && m.inSession(p) && !m.terms.hungUp[p.ID]
 }
 
 // dueHangups returns a SIGHUP for each such shell whose jobs from before the loss have ended. It waits
