@@ -95,7 +95,11 @@ func (m *poolModel) choose(t *rapid.T, op *dlmv1.ChangePool) (chosen []*modelSlo
 func (m *poolModel) disable(t *rapid.T, pool string) {
 	op := &dlmv1.ChangePool{Pool: pool, Kind: dlmv1.ChangePool_KIND_DISABLE, Why: drawWhy.Draw(t, "why")}
 	chosen := m.choose(t, op)
-	if op.Why == "" && len(drainsOf(chosen)) > 1 {
+	drains := drainsOf(chosen)
+	if op.Selector != "" && len(chosen) > 0 {
+		drains[0] = true // whoever selects cannot see that all matches were disabled before
+	}
+	if op.Why == "" && len(drains) > 1 {
 		m.expect(t, op, dlmv1.Reason_REASON_INVALID)
 		return
 	}

@@ -12,7 +12,8 @@ import (
 // drain without a text would also return a broken device that was disabled without one. The pool cannot
 // know which slots the operator means, so it refuses the two changes that would confuse them:
 //
-//   - A drain without a text that includes unexplained slots, unless it repeats the change that disabled them.
+//   - A drain without a text that includes unexplained slots, unless the request lists only slots that
+//     one change has disabled, as a repeat of that change does.
 //   - Removing the empty reason from slots that different changes have disabled, unless the request lists them.
 
 // unexplainedSlots describes the unexplained slots among those of a change.
@@ -53,12 +54,12 @@ func (c *Core) checkUnexplained(p *pool, slots inventory.Set, op *dlmv1.ChangePo
 		return reject.Rejection{}
 	}
 	u := p.unexplained(slots)
-	repeats := slots.Without(u.oldest).Empty()
+	unlisted := op.WholePool || op.Selector != ""
+	repeats := !unlisted && slots.Without(u.oldest).Empty()
 	if op.Kind == dlmv1.ChangePool_KIND_DISABLE && !u.all.Empty() && !repeats {
 		const format = "give this drain a reason, or its end would also return %s, disabled earlier without one"
 		return reject.Invalid(format, p.slotsText(u.all))
 	}
-	unlisted := op.WholePool || op.Selector != ""
 	later := u.all.Without(u.oldest)
 	if op.Removes == dlmv1.ChangePool_REMOVES_WHY && unlisted && !later.Empty() {
 		const format = "list the slots to enable: different changes disabled them without a reason, first %s, and then %s"

@@ -2298,8 +2298,8 @@ type ChangePool struct {
 	Slot uint64 `protobuf:"varint,4,opt,name=slot,proto3" json:"slot,omitempty"`
 	// For KIND_DISABLE and REMOVES_WHY: a reason of up to 256 bytes. The empty text is a reason too.
 	// Since version 12, a change fails with REASON_INVALID if it would confuse the empty reasons of
-	// different changes: a KIND_DISABLE of slots of which some already have one, unless one change gave it
-	// to all of them, and a REMOVES_WHY by selector or for the whole pool.
+	// different changes: a KIND_DISABLE of slots of which some already have one, unless it lists them and
+	// one change gave it to all of them, and a REMOVES_WHY by selector or for the whole pool.
 	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	// Instead of `slot`: up to 1000 slots, by number and by name, which all change at once. In a named pool
 	// each must exist, or the change fails with REASON_NOT_FOUND.

@@ -100,7 +100,7 @@ func TestOperatorsSelect(t *testing.T) {
 		}},
 		"nothing to do leaves slot 0 alone": {
 			`
-			for twice in 1 2; do dlm pools disable phones --select os=ios -o json | tr -d ' \n'; done; disabled iphone
+			for twice in 1 2; do dlm pools disable phones --select os=ios --why update -o json | tr -d ' \n'; done; disabled iphone
 			dlm pools disable phones pixel; dlm pools enable phones --select os=ipados --all; disabled pixel iphone`,
 			[]string{`"changed":["iphone"],"skipped":[]`, `"changed":[],"skipped":[{"slot":2,"name":"iphone"`},
 		},

@@ -102,13 +102,13 @@ func (p *poolState) confusesDrains(slots []uint64, op *dlmv1.ChangePool) bool {
 			unexplained++
 		}
 	}
+	unlisted := op.GetWholePool() || op.GetSelector() != ""
 	switch {
 	case op.GetWhy() != "" || unexplained == 0:
 		return false
 	case op.GetKind() == dlmv1.ChangePool_KIND_DISABLE:
-		return len(drains) > 1 || unexplained < len(slices.Compact(slices.Sorted(slices.Values(slots))))
+		return unlisted || len(drains) > 1 || unexplained < len(slices.Compact(slices.Sorted(slices.Values(slots))))
 	}
-	unlisted := op.GetWholePool() || op.GetSelector() != ""
 	return op.GetRemoves() == dlmv1.ChangePool_REMOVES_WHY && unlisted && len(drains) > 1
 }
 
