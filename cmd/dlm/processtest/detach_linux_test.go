@@ -82,14 +82,21 @@ func TestDetachedHold(t *testing.T) {
 			script 'trap "dlm release a; dlm release b" EXIT; trap "exit 143" TERM; take a; take b; sh -c "$work"'
 			sh script.sh & await test -e ready; dlm revoke a >/dev/null; wait $! || true; dlm lock b --try -- true`, []string{"released b"}},
 		"a called script must name it": {`
-			take a; script 'dlm release'; exits 2 sh script.sh; script 'dlm release a'; sh script.sh
-			take a; (timeout 600 dlm release; true)`, []string{"belongs to the script that has called this one"}},
+			take a; script 'dlm release'; exits 2 sh script.sh; sh -c 'dlm release a; :'; chmod +x script.sh
+			take a; exits 2 ./script.sh; (exits 2 dlm release); timeout 600 dlm release`, []string{"belongs to the caller of this script"}},
+		"a release does not save a script from a loss": {`
+			script 'take a --kill-after 1s; trap "dlm release" TERM; sh -c "$work"; sleep 600; touch unlocked'
+			sh script.sh & await test -e ready; dlm revoke a >/dev/null; next true
+			exits 137 wait $!; exits 1 test -e unlocked`, []string{"terminating the script"}},
+		"a release waits for a coprocess": {`
+			script 'take a; coproc sh -c "$work"; await test -e ready; dlm release; ls done'
+			bash script.sh 2>said & await grep -q 'keeping the lock' said; busy; touch finish; wait $!`, []string{"done"}},
 		"the script leaves the job with its release": {`
 			take a 2>said; sh -c "$work" & await test -e ready
 			dlm release & await grep -q 'keeping the lock' said; kill $!
 			sleep 600 >/dev/null 2>&1 & touch finish; (unset ${!DLM_H@} DLM_SESSION; next true); kill $!`, []string{""}},
 		"a release with a redirection does not wait for a filter": {`
-			script 'take a; rest() { dlm release >/dev/null; }; rest | cat; echo done'; dash script.sh`, []string{"done"}},
+			script 'take a; rest() { dlm release a >/dev/null; }; rest | cat; echo done'; dash script.sh`, []string{"done"}},
 		"it keeps none of the script's descriptors": {`
 			exec 9>file; flock 9; take a; exec 9>&-; flock -n file true; dlm release`, []string{"released a"}},
 	})
@@ -106,6 +113,7 @@ func TestDetachRefuses(t *testing.T) {
 				echo "set -o pipefail; $form; exit" >runner
 				job='. ./lib; take a; dlm release' bash <runner
 				job='bash script.sh; exit' refused bash <runner; job='. ./script.sh; exit' refused bash <runner
+				job='exec bash script.sh' refused bash <runner
 			done`, []string{"end with this subshell", "released a"}},
 		"a step, but not the script that it calls": {refused + `
 			script 'take a; dlm release'; mkdir -p ws@tmp/durable-0a1b; cp script.sh ws@tmp/durable-0a1b
@@ -142,6 +150,10 @@ func TestDetachedHoldKeepsWorkUnderSu(t *testing.T) {
 			script 'take a; ` + start + ` sh -c "($work) &"; await test -e ready; dlm release; ls done'
 			setsid -w sh script.sh 2>said & await grep -q 'keeping the lock' said; touch finish; wait $!`, []string{"done"}}
 	}
+	cases["an orphan that is newer than the release"] = labCase{`
+		echo "until grep -q 'keeping the lock' said; do sleep 0.02; done; ($work) &" >late
+		script 'take a; runuser -u root -- sh late & dlm release; ls done'
+		sh script.sh 2>said & await test -e ready; sleep 1; busy; touch finish; wait $!`, []string{"done"}}
 	runDetachCases(t, cases)
 }
 

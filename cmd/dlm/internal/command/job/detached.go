@@ -103,7 +103,10 @@ func refuseHeld(g *cli.Globals, names []string) error {
 func (d *detachedHold) release(pid int, reply func(error)) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	d.job.Release(pid)
+	if loss := d.job.Release(pid); loss != nil {
+		reply(exit.Errorf(exit.Lost, "the lock is lost, and the script is being stopped: %w", loss))
+		return
+	}
 	select {
 	case <-d.ended:
 		reply(d.outcome)
@@ -111,14 +114,6 @@ func (d *detachedHold) release(pid int, reply func(error)) {
 	case <-d.stuck.Done():
 		reply(context.Cause(d.stuck))
 	}
-}
-
-// script implements enclosing.Job.Script.
-func (d *detachedHold) script() int {
-	if d.job.Owner.Runner {
-		return 0
-	}
-	return d.job.Owner.PID
 }
 
 // releasedLine ends the log of a hold that has lasted until its release. The action's post step looks

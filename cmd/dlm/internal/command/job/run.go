@@ -182,7 +182,7 @@ func (r *run) work(locks []*client.Lock, signals <-chan os.Signal) error {
 		CheckLimit: func(limit time.Duration) error { return r.checkNewLimit(limit, stopTime) },
 	}
 	if r.detached != nil {
-		command.Detached, job.Release, job.Script = r.detached.job, r.detached.release, r.detached.script()
+		command.Detached, job.Release, job.Owner = r.detached.job, r.detached.release, r.detached.job.Owner.PID
 	}
 	sockets, err := enclosing.Listen(locks, r.entry(0), job)
 	if err != nil {

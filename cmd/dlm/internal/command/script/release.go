@@ -45,7 +45,7 @@ func NewRelease(g *cli.Globals) *cobra.Command {
 lost, prints the reason and exits with 70.
 
 After 'dlm lock --detach', it first waits for the script's background processes, as 'dlm lock' does after
-a success, and then releases all locks of that hold. Another script than the one that took it must pass NAME.
+a success, and then releases all locks of that hold. A subshell or a called script must pass NAME.
 
 Releasing a revoked lock acknowledges that the script has stopped, so the next holder gets the lock
 immediately. Other revoked locks of the session stay blocked until they are released too. If the whole

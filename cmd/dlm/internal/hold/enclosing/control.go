@@ -96,8 +96,8 @@ type Job struct {
 	// Release serves the `dlm release` with this process ID, and calls reply once the locks are released. It
 	// is nil unless the hold is detached.
 	Release func(pid int, reply func(error))
-	// Script is the process ID of the script that owns a detached hold, or 0 if a runner does.
-	Script int
+	// Owner is the process ID of the script or runner that owns a detached hold.
+	Owner int
 }
 
 // Socket is the server side of the control socket, for one lock.
@@ -128,7 +128,7 @@ func listenControl(l *client.Lock, held Entry, job Job) (*Socket, error) {
 		// An abstract socket needs no file, and leaves none behind.
 		prefix := "@dlm-"
 		if job.Release != nil {
-			prefix = fmt.Sprint(detachedPrefix, job.Script, "-")
+			prefix = fmt.Sprint(detachedPrefix, job.Owner, "-")
 		}
 		ln, err := net.Listen("unix", prefix+hex.EncodeToString(random[:]))
 		if err != nil {

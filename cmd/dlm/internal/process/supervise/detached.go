@@ -41,7 +41,7 @@ type Detached struct {
 
 	exited   chan struct{} // closed when the owner has exited
 	status   *int          // then its wait status, if that is known
-	releases chan int
+	releases chan release
 	ended    chan struct{} // closed when Run returns
 }
 
@@ -51,12 +51,24 @@ func IsDetached() bool { return os.Args[0] == jobend.HolderName }
 // OwnerExited is closed when the owner has exited.
 func (d *Detached) OwnerExited() <-chan struct{} { return d.exited }
 
+// release is a `dlm release` that waits to hear whether it is accepted.
+type release struct {
+	pid     int
+	refusal chan error
+}
+
 // Release ends the job as the owner's success would. The owner goes on, and so do the processes that wait
 // for the one with this ID. Release does not wait for the rest of the job.
-func (d *Detached) Release(pid int) {
+//
+// If a loss is already stopping a script, Release returns that loss and has no effect. Otherwise a trap
+// that releases the lock would let the script go on without it.
+func (d *Detached) Release(pid int) error {
+	r := release{pid, make(chan error, 1)}
 	select {
-	case d.releases <- pid:
+	case d.releases <- r:
+		return <-r.refusal
 	case <-d.ended:
+		return nil
 	}
 }
 

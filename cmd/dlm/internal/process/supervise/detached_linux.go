@@ -40,9 +40,9 @@ func FindOwner(runner bool) (Owner, error) {
 	return Owner{Owner: owner, Session: p.Session, Title: p.Title()}, err
 }
 
-// IsCalledBy reports whether the script with this process ID has called this process itself, rather than
-// through another script.
-func IsCalledBy(script int) bool { return jobowner.IsCalledBy(ancestry(), script) }
+// IsCalledBy reports whether the owner with this process ID has called this process itself, rather than
+// through another shell.
+func IsCalledBy(owner int) bool { return jobowner.IsCalledBy(ancestry(), owner) }
 
 // ancestry describes this process, its parent, and so on.
 func ancestry() (line []jobowner.Process) {
@@ -107,7 +107,7 @@ func takeOwner() (o Owner) {
 
 // NewDetached returns the job of this detached dlm, and the connection to the dlm that has started it.
 func NewDetached() (*Detached, *os.File, error) {
-	d := &Detached{Owner: takeOwner(), exited: make(chan struct{}), releases: make(chan int), ended: make(chan struct{})}
+	d := &Detached{Owner: takeOwner(), exited: make(chan struct{}), releases: make(chan release), ended: make(chan struct{})}
 	if !d.Owner.Exists() {
 		return nil, nil, errors.New("only 'dlm lock --detach' can start " + jobend.HolderName)
 	}

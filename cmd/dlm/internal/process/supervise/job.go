@@ -41,7 +41,7 @@ type job struct {
 
 	// For a detached hold:
 	ownerExited <-chan struct{}
-	releases    <-chan int
+	releases    <-chan release
 	unmark      func() // removes the mark from the owner
 	unobserved  bool   // see Result
 
@@ -156,8 +156,8 @@ func (j *job) wait() {
 		case <-j.ownerExited:
 			j.ownerExited = nil
 			j.onOwnerExit()
-		case pid := <-j.releases:
-			j.onRelease(pid)
+		case r := <-j.releases:
+			r.refusal <- j.onRelease(r.pid)
 		case sig := <-j.Signals:
 			j.onSignal(sig.(syscall.Signal))
 		case sig, ok := <-groupSignals:

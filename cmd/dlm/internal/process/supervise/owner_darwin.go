@@ -12,7 +12,7 @@ func (j *job) ownedJob() ownedJob        { return ownedJob{} }
 func (j *job) prepareDetached() []string { return nil }
 func (j *job) runDetached() error        { return errNeedsLinux }
 func (j *job) onOwnerExit()              {}
-func (j *job) onRelease(int)             {}
+func (j *job) onRelease(int) error       { return nil }
 func (j *job) giveUpOnForeign(decision)  {}
 
 func (t *tree) expectOrphans()      {}
