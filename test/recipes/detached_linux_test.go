@@ -213,7 +213,7 @@ func (tr detachedTrial) script(dir string) (text string, env []string) {
 		if p.olderGitLab {
 			start = `: | eval "$GITLAB_SCRIPT"`
 		}
-		return "trap 'exit 1' TERM\nset -e\n" + start + "\nexit 0", []string{"GITLAB_CI=true", "GITLAB_SCRIPT=" + lines}
+		return "trap 'exit 1' TERM\nset -e\n" + start + "\nexit 0", []string{"GITLAB_SCRIPT=export GITLAB_CI=true\n" + lines}
 	}
 	step := manualsAction(t, tr.lock)
 	step.With["ttl"] = p.ttl.String()
