@@ -88,6 +88,15 @@ func TestDetachedHold(t *testing.T) {
 			script 'take a --kill-after 1s; trap "dlm release" TERM; sh -c "$work"; sleep 600; touch unlocked'
 			sh script.sh & await test -e ready; dlm revoke a >/dev/null; next true
 			exits 137 wait $!; exits 1 test -e unlocked`, []string{"terminating the script"}},
+		"nor on GitLab, where it frees the lock first": {`
+			echo '(eval "$job") </dev/null' >runner
+			job='. ./lib; take a; trap "dlm release" TERM; sh -c "$work"; touch unlocked' GITLAB_CI=true bash <runner &
+			await test -e ready; dlm revoke a >/dev/null; exits 137 wait $!
+			dlm lock a --try -- true; exits 1 test -e unlocked`, []string{"terminating the script"}},
+		"a job of another cluster can have the same session": {`
+			script 'take a; echo $DLM_SESSION >session; await test -e ready; dlm release'
+			sh script.sh & script=$!; await test -s session
+			DLM_HELD=1,$(cat session),@other,,0,other,b sh -c "$work" & wait $script; touch finish; wait $!`, []string{"released a"}},
 		"a release waits for a coprocess": {`
 			script 'take a; coproc sh -c "$work"; await test -e ready; dlm release; ls done'
 			bash script.sh 2>said & await grep -q 'keeping the lock' said; busy; touch finish; wait $!`, []string{"done"}},

@@ -103,16 +103,15 @@ func refuseHeld(g *cli.Globals, names []string) error {
 func (d *detachedHold) release(pid int, reply func(error)) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	if loss := d.job.Release(pid); loss != nil {
+	loss := d.job.Release(d.stuck, pid, d.ended)
+	switch {
+	case loss != nil:
 		reply(exit.Errorf(exit.Lost, "the lock is lost, and the script is being stopped: %w", loss))
-		return
-	}
-	select {
-	case <-d.ended:
+	case d.stuck.Err() != nil:
+		reply(context.Cause(d.stuck))
+	default:
 		reply(d.outcome)
 		d.replied.Store(true)
-	case <-d.stuck.Done():
-		reply(context.Cause(d.stuck))
 	}
 }
 

@@ -188,6 +188,9 @@ func (r *run) work(locks []*client.Lock, signals <-chan os.Signal) error {
 	if err != nil {
 		return notStarted(locks, err)
 	}
+	if r.detached != nil {
+		r.detached.job.Address = sockets[0].Address()
+	}
 	left := orphan{server: r.g.Server, socket: sockets[len(sockets)-1].Path(), tokenFile: tokenFile.Path()}
 	if r.AtLeast == 0 { // a close would cut the minimum hold time short, and an expiry does not
 		left.session = locks[0].Session().ID()

@@ -1,6 +1,7 @@
 package supervise
 
 import (
+	"context"
 	"os"
 
 	"dlm/cmd/dlm/internal/process/jobend"
@@ -18,6 +19,7 @@ type Owner struct {
 	jobend.Owner
 	Session int    // its Unix session
 	Title   string // what listings call it
+	GitLab  bool   // it is the script of a GitLab job, whose container may end with it
 }
 
 // Subject returns what messages call the job of this owner, which may be the zero value.
@@ -34,6 +36,9 @@ func (o Owner) Subject() string {
 // Detached is the job of a detached dlm.
 type Detached struct {
 	Owner Owner
+	// Address is that of the hold's control socket. It identifies the hold in the job's variables, which
+	// the ID of a session would not: another cluster can have the same.
+	Address string
 	// Ready is called with Command.Env once the job may begin. An error means that it will not.
 	Ready func(env []string) error
 	// OnStuck is called, perhaps repeatedly, while only processes of another user keep the job from ending.
@@ -51,24 +56,45 @@ func IsDetached() bool { return os.Args[0] == jobend.HolderName }
 // OwnerExited is closed when the owner has exited.
 func (d *Detached) OwnerExited() <-chan struct{} { return d.exited }
 
-// release is a `dlm release` that waits to hear whether it is accepted.
+// release is a `dlm release` on its way to the job.
 type release struct {
-	pid     int
-	refusal chan error
+	pid  int
+	loss chan error // gets the loss that is already stopping the script, or nil
 }
 
 // Release ends the job as the owner's success would. The owner goes on, and so do the processes that wait
-// for the one with this ID. Release does not wait for the rest of the job.
+// for the one with this ID. Release returns nil once released is closed, or ctx has ended.
 //
-// If a loss is already stopping a script, Release returns that loss and has no effect. Otherwise a trap
-// that releases the lock would let the script go on without it.
-func (d *Detached) Release(pid int) error {
+// A script that a loss is stopping must not go on because its trap releases the lock. So Release then
+// returns that loss, and has no effect. On GitLab nobody could release the lock after the script, so it is
+// released first, and the waiting script is killed.
+func (d *Detached) Release(ctx context.Context, pid int, released <-chan struct{}) (loss error) {
 	r := release{pid, make(chan error, 1)}
 	select {
 	case d.releases <- r:
-		return <-r.refusal
+		loss = <-r.loss
 	case <-d.ended:
-		return nil
+	}
+	if loss != nil && !d.Owner.GitLab {
+		return loss
+	}
+	select {
+	case <-released:
+	case <-ctx.Done():
+	}
+	if loss != nil {
+		d.killOwner()
+	}
+	return loss
+}
+
+func (d *Detached) killOwner() {
+	select {
+	case <-d.exited: // its ID may be another's by now
+	default:
+		if owner, err := os.FindProcess(d.Owner.PID); err == nil {
+			_ = owner.Kill()
+		}
 	}
 }
 

@@ -37,7 +37,7 @@ func FindOwner(runner bool) (Owner, error) {
 		_, err = unusedMarkLimit(p.PID)
 	}
 	owner := jobend.Owner{ID: p.ID, Group: p.Group, Runner: runner, SessionPerStep: runner && p.Name == jobowner.Act}
-	return Owner{Owner: owner, Session: p.Session, Title: p.Title()}, err
+	return Owner{Owner: owner, Session: p.Session, Title: p.Title(), GitLab: p.Forked && !runner}, err
 }
 
 // IsCalledBy reports whether the owner with this process ID has called this process itself, rather than

@@ -157,7 +157,7 @@ func (j *job) wait() {
 			j.ownerExited = nil
 			j.onOwnerExit()
 		case r := <-j.releases:
-			r.refusal <- j.onRelease(r.pid)
+			r.loss <- j.onRelease(r.pid)
 		case sig := <-j.Signals:
 			j.onSignal(sig.(syscall.Signal))
 		case sig, ok := <-groupSignals:
