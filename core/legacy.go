@@ -60,6 +60,7 @@ const (
 
 	detailedRefusals = Version12 // a refusal says how a kept hold ended, and a timeout how many waiters were ahead
 	freedInHistory   = Version12 // a history record says until when its revoked or kept hold blocked the lock
+	idleSessions     = Version12 // the answers to Open and KeepAlive say whether the session may idle
 	paddedReasons    = Version12 // removing a slot's reason ignores the white space around its text
 	separateDrains   = Version12 // a change must not confuse the empty reasons of different changes
 )

@@ -175,8 +175,13 @@ func (m *model) open(o *dlmv1.Open) *dlmv1.Answer {
 	m.sessions = append(m.sessions, s)
 	s.opened = m.answer(s.id, 0, dlmv1.Reason_REASON_OK)
 	s.opened.Instance, s.opened.TtlNanos, s.opened.NextSequence, s.opened.Key = 1, ttl, 1, o.GetKey()
-	s.opened.Limit = s.window
+	s.opened.Limit, s.opened.MayIdle = s.window, m.mayIdle()
 	return s.opened
+}
+
+// mayIdle reports whether sessions may stay open without locks. This model has no quotas.
+func (m *model) mayIdle() bool {
+	return m.version >= core.Version12 && 2*uint64(len(m.sessions)) <= m.limits.GetSessions()
 }
 
 func (m *model) attach(s *mSession, at *dlmv1.Attach, no func(dlmv1.Reason) *dlmv1.Answer) *dlmv1.Answer {
@@ -246,7 +251,7 @@ func (m *model) op(s *mSession, r *dlmv1.Request) *dlmv1.Answer {
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Request_KeepAlive:
 		a := no(dlmv1.Reason_REASON_OK)
-		a.Losses = m.unconfirmed(s)
+		a.Losses, a.MayIdle = m.unconfirmed(s), m.mayIdle()
 		if r.GetWatermark() != 0 {
 			a.SessionDeadline = s.deadline
 		}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	dlmv1 "dlm/api/dlm/v1"
 )
 
 type batchResult struct {
@@ -17,6 +19,7 @@ type batchResult struct {
 	DeadlineMS    int64 `json:"deadline_ms"`
 	StampMS       int64 `json:"stamp_ms"`
 	DriftPPM      int64 `json:"drift_ppm"`
+	MayIdle       bool  `json:"may_idle"`
 	Lost          []struct{ Token uint64 }
 	Also          []struct {
 		Lock  string
@@ -113,6 +116,25 @@ func TestBatchKeepsAwaitedResults(t *testing.T) {
 			t.Errorf("the renewal lists %+v as lost", lost)
 		}
 	})
+}
+
+func TestHTTPSaysWhetherASessionMayIdle(t *testing.T) {
+	s := start(t, Options{Dir: t.TempDir(), Limits: &dlmv1.Limits{Sessions: 4}})
+	defer s.stop()
+	u := s.httpUser()
+	b := u.batcher("b")
+	if opened := u.must("/v1/sessions", fields{}); !opened.MayIdle {
+		t.Errorf("with half of the sessions open, got %s", opened.body)
+	}
+	if got := b.expect(op(1, "renew"), http.StatusOK, ""); !got.MayIdle {
+		t.Errorf("with half of the sessions open, got %+v", got)
+	}
+	if opened := u.must("/v1/sessions", fields{}); strings.Contains(opened.body, "may_idle") {
+		t.Errorf("with more than half of the sessions open, got %s", opened.body)
+	}
+	if got := b.expect(op(2, "renew"), http.StatusOK, ""); got.MayIdle {
+		t.Errorf("with more than half of the sessions open, got %+v", got)
+	}
 }
 
 func TestBatchWaiterKeepsItsPlaceInAFailover(t *testing.T) {

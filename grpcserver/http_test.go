@@ -39,6 +39,7 @@ type said struct {
 	HeldMS                          int64 `json:"held_ms"`
 	Current                         bool
 	SessionClosed                   bool `json:"session_closed"`
+	MayIdle                         bool `json:"may_idle"`
 	Lost                            []struct{ Lock, Reason, Why string }
 	Locks                           []struct{ Lock string }
 	Next                            string

@@ -76,6 +76,8 @@ type outcome struct {
 	StampMS    uint64 `json:"stamp_ms,omitempty" doc:"For renew: the cluster time of the renewal, in milliseconds. A hold limit passes no earlier than (deadline_ms - stamp_ms) / (1 + drift_ppm / 1000000) after the caller first sent this sequence."`
 	DriftPPM   uint64 `json:"drift_ppm,omitempty" doc:"For renew: the assumed difference in clock rates, in parts per million."`
 
+	MayIdle bool `json:"may_idle,omitempty" doc:"For renew: as in the response that opens the session. The latest result counts."`
+
 	Expired *bool `json:"expired,omitempty" doc:"For denied: whether the cause is that the caller's token has expired."`
 
 	Also []alsoOut `json:"also,omitempty" doc:"For acquire: the additional locks, in the order of the request. With too_old, this and token name the holds that remain of a grant; release them."`
@@ -273,6 +275,7 @@ func outcomeOf(op string, a *dlmv1.Answer, driftPPM uint64) outcome {
 	case "renew":
 		out.HeldMS = until(a.GetSessionDeadline())
 		out.StampMS, out.DriftPPM = stampMS(a.GetStamp()), driftPPM
+		out.MayIdle = a.GetMayIdle()
 		for _, l := range a.GetLosses() {
 			out.Lost = append(out.Lost, lossOf(l))
 		}

@@ -71,11 +71,17 @@ const (
 	forOperator // see dlmv1.OperatorKey
 )
 
+// opened is what the answer to an Open says besides the session's identity.
+type opened struct {
+	until   lease
+	mayIdle bool
+}
+
 // open begins a session.
-func (h *Handler) open(c *call, ttl *span, label string, p purpose) (session, lease, error) {
+func (h *Handler) open(c *call, ttl *span, label string, p purpose) (session, opened, error) {
 	s := session{lone: p == forOneLock}
 	if ttl != nil && *ttl == 0 {
-		return s, 0, invalid("ttl must be greater than 0; omit it to use the cluster's default")
+		return s, opened{}, invalid("ttl must be greater than 0; omit it to use the cluster's default")
 	}
 	_, _ = rand.Read(s.key[:]) // never fails
 	if p == forOperator {
@@ -84,11 +90,12 @@ func (h *Handler) open(c *call, ttl *span, label string, p purpose) (session, le
 	epoch, began := h.numbers.Epoch(), h.Clock()
 	a, err := h.sendOpen(c, s.key[:], ttl, label)
 	if err != nil {
-		return s, 0, err
+		return s, opened{}, err
 	}
 	s.id, s.instance, s.ttl = a.GetSession(), a.GetInstance(), time.Duration(a.GetTtlNanos())
 	h.numbers.Opened(s.identity(), a, epoch, began)
-	return s, leaseOf(mark{began, a.GetStamp()}, a.GetSessionDeadline(), 0), nil
+	until := leaseOf(mark{began, a.GetStamp()}, a.GetSessionDeadline(), 0)
+	return s, opened{until: until, mayIdle: a.GetMayIdle()}, nil
 }
 
 // sendOpen opens a session. If the caller has given no label, the default one is cut to the cluster's

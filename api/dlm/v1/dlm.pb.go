@@ -953,8 +953,8 @@ func (*Request_DisableHeld) isRequest_Op() {}
 // Open opens a session. It is idempotent while the session lives: the same key gets the same
 // answer.
 //
-// Returns: session, instance (1), ttl_nanos, session_deadline, next_sequence (1), key, and limit
-// (the session's window).
+// Returns: session, instance (1), ttl_nanos, session_deadline, next_sequence (1), key, may_idle, and
+// limit (the session's window).
 type Open struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exactly 16 random bytes, chosen by the client. This is also the key of the first instance.
@@ -1096,7 +1096,7 @@ func (x *Attach) GetReplaces() uint64 {
 // KeepAlive renews the session. Every other request of the session does so too, when it is first
 // logged. Send a KeepAlive every third of the TTL, each with a new sequence number.
 //
-// Returns: losses, the session's revoked holds. The client must stop working under each of them,
+// Returns: may_idle, and losses, the session's revoked holds. The client must stop working under each,
 // and then acknowledge it with a Release of its token. The session is renewed meanwhile, but
 // session_deadline stays at its value as of the revocation (see Answer). The exception is a KeepAlive
 // with a watermark: its answer has the real deadline, so the client must process the losses first.
@@ -3171,7 +3171,11 @@ type Answer struct {
 	MoreLosses bool `protobuf:"varint,21,opt,name=more_losses,json=moreLosses,proto3" json:"more_losses,omitempty"`
 	// For an Acquire of a semaphore: the slots of the hold with `token`. For KIND_DISABLE and KIND_ENABLE,
 	// since version 11: the slots whose reasons have changed.
-	Slots         []*SlotRange `protobuf:"bytes,22,rep,name=slots,proto3" json:"slots,omitempty"`
+	Slots []*SlotRange `protobuf:"bytes,22,rep,name=slots,proto3" json:"slots,omitempty"`
+	// For Open and KeepAlive: the client may keep the session open without locks, to save its next
+	// acquire a round trip. The latest answer counts. It is false if the session counts against a quota
+	// of sessions, or if more than half of Limits.sessions are open. Since Batch.version 12.
+	MayIdle       bool `protobuf:"varint,23,opt,name=may_idle,json=mayIdle,proto3" json:"may_idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3358,6 +3362,13 @@ func (x *Answer) GetSlots() []*SlotRange {
 		return x.Slots
 	}
 	return nil
+}
+
+func (x *Answer) GetMayIdle() bool {
+	if x != nil {
+		return x.MayIdle
+	}
+	return false
 }
 
 // SlotRange is the slot numbers from `first` to `first + count - 1`.
@@ -8755,7 +8766,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x14\n" +
-	"\x05start\x18\x04 \x01(\x04R\x05start\"\xa7\x05\n" +
+	"\x05start\x18\x04 \x01(\x04R\x05start\"\xc2\x05\n" +
 	"\x06Answer\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x14\n" +
@@ -8781,7 +8792,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"more_holds\x18\x14 \x01(\bR\tmoreHolds\x12\x1f\n" +
 	"\vmore_losses\x18\x15 \x01(\bR\n" +
 	"moreLosses\x12'\n" +
-	"\x05slots\x18\x16 \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\"`\n" +
+	"\x05slots\x18\x16 \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\x12\x19\n" +
+	"\bmay_idle\x18\x17 \x01(\bR\amayIdle\"`\n" +
 	"\tSlotRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12'\n" +

@@ -55,6 +55,7 @@ func (l *Log) applyEffect(s *Session, r *dlmv1.Request, a *dlmv1.Answer) {
 	switch op := r.GetOp().(type) {
 	case *dlmv1.Request_KeepAlive:
 		l.checkReportedLosses(s, a)
+		l.checkMayIdle(s, a)
 	case *dlmv1.Request_Close:
 		l.endSession(s, dlmv1.Reason_REASON_SESSION_CLOSED, op.Close)
 	case *dlmv1.Request_Acquire:
