@@ -36,6 +36,7 @@ final class Client implements Dlm {
     this.closer = closer;
     this.loop = loop;
     queries = new Queries(loop);
+    loop.watch(this);
   }
 
   @Override

@@ -13,6 +13,7 @@ import dlm.v1.Dlm.ServerFrame;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.System.Logger.Level;
+import java.lang.ref.WeakReference;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.security.SecureRandom;
@@ -43,7 +44,7 @@ final class EventLoop {
     InetAddress[] resolve(String host) throws UnknownHostException;
   }
 
-  /** How often to look for new credentials, and for a suspend. */
+  /** How often to look for new credentials, for a suspend, and for a dropped client. */
   private static final long TICK = 500 * MILLISECOND;
 
   /** Keeps a flood of calls from delaying a renewal. */
@@ -66,6 +67,7 @@ final class EventLoop {
   private final Supplier<Network> newNetwork;
   private final BiFunction<Credentials, Effects, Engine> newEngine;
   private volatile Network network;
+  private volatile @Nullable WeakReference<Client> client;
   private Engine engine;
   private Credentials credentials;
   private boolean reloading;
@@ -106,6 +108,11 @@ final class EventLoop {
 
   void start() {
     thread.start();
+  }
+
+  /** Has the engine learn when the application has dropped its client without closing it. */
+  void watch(Client owner) {
+    client = new WeakReference<>(owner);
   }
 
   void post(Consumer<Engine> command) {
@@ -290,6 +297,10 @@ final class EventLoop {
       recentFailures = 0;
     }
     helpers.summonAgain();
+    WeakReference<Client> owner = client;
+    if (owner != null && owner.refersTo(null)) {
+      engine.onDropped();
+    }
     if (source.canChange() && !reloading) {
       helpers.execute(this::reloadCredentials);
       reloading = true;

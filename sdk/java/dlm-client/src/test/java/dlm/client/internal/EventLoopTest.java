@@ -74,6 +74,20 @@ class EventLoopTest {
   }
 
   @Test
+  void droppedClientIsNoticedAndKeepsItsHold() throws Exception {
+    EventLoop loop = builder.startLoop();
+    try (Hold hold = new Client(loop).lock("c").ttl(Duration.ofHours(1)).acquire()) {
+      until(() -> {
+        System.gc();
+        return loop.<Boolean>call((engine, result) -> result.complete(engine.isDropped())).get();
+      });
+      assertTrue(hold.isHeld());
+    } finally {
+      loop.close();
+    }
+  }
+
+  @Test
   void endedCallsAreForgotten() throws Exception {
     EventLoop loop = builder.startLoop();
     try (Dlm dlm = new Client(loop)) {

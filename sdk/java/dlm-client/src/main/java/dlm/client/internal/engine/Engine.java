@@ -74,6 +74,7 @@ public final class Engine {
   private final RandomGenerator random;
   private final boolean withholdsToken;
   private boolean closed;
+  private boolean dropped;
   private boolean playsOutage;
 
   /** Why the engine was aborted. */
@@ -217,6 +218,15 @@ public final class Engine {
   public void abandon(CompletableFuture<?> result) {
     Optional.ofNullable(acquisitions.get(result)).ifPresent(Acquisition::end);
     Optional.ofNullable(watches.remove(result)).ifPresent(Runnable::run);
+  }
+
+  /** Learns that the application can make no further acquire. Its holds and waits go on. */
+  public void onDropped() {
+    dropped = true;
+  }
+
+  public boolean isDropped() {
+    return dropped;
   }
 
   /** Ends all waits and signals a loss to all holds, which stay taken until they are released. */

@@ -38,6 +38,13 @@ final class Keyring {
     return pinned;
   }
 
+  /**
+   * Returns whether the latest link has had the newest version, and no session was denied to it.
+   */
+  boolean usesNewest() {
+    return !pinned && !accepted.isEmpty() && isNewest(accepted.getFirst());
+  }
+
   void unpin() {
     pinned = false;
   }

@@ -359,6 +359,10 @@ public final class Router {
     return keyring.isPinned();
   }
 
+  boolean usesNewestCredentials() {
+    return keyring.usesNewest();
+  }
+
   /** Drops the link at once, so that no further session is opened under the earlier name. */
   void adoptNewName() {
     keyring.unpin();

@@ -15,13 +15,18 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Gives each acquire a session with its TTL. A further one is opened only when waiters fill the
  * others, because a free lock must not wait behind those. A try needs none.
+ *
+ * <p>Of the sessions without users that the cluster allows to idle, the one that was used last is
+ * kept for long.
  */
 final class Sessions {
   static final String ROLLED_BACK = "the cluster has restarted from older data";
+  static final String OTHER_NAME = "the client's credentials have another name";
   private static final String TOO_OLD =
       "the cluster is too old for this library: its log format is below 9; "
           + "upgrade all members to 0.12 or later, without --compatible-with";
@@ -132,15 +137,31 @@ final class Sessions {
     if (engine.router.usesEarlierName()
         && all.stream().allMatch(Session::isUnused)
         && !engine.isClosed()) {
-      forgetAll("the client's credentials have another name");
+      forgetAll(OTHER_NAME);
       engine.router.adoptNewName();
     }
     if (engine.router.link() != null) {
       backlog.forEach(this::place);
       backlog.values().removeIf(Set::isEmpty);
     }
-    all.forEach(Session::settle);
+    Session kept = sessionToKeep();
+    all.forEach(session -> session.settle(session == kept));
     all.removeIf(Session::isGone);
+  }
+
+  /** New credentials may have another name, which the next acquire must not miss. */
+  private @Nullable Session sessionToKeep() {
+    if (engine.isDropped() || !engine.router.usesNewestCredentials()) {
+      return null;
+    }
+    Session latest = null;
+    for (Session session : all) {
+      if (session.mayIdle()
+          && (latest == null || session.unneededSince() > latest.unneededSince())) {
+        latest = session;
+      }
+    }
+    return latest;
   }
 
   private void place(Ttl ttl, Set<Acquisition> queue) {

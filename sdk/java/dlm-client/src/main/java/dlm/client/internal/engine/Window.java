@@ -141,8 +141,13 @@ final class Window {
     awaited.values().forEach(engine.outbox::add);
   }
 
+  /** Returns how many requests have no result yet. */
+  int requestCount() {
+    return awaited.size() + waiting.values().stream().mapToInt(Set::size).sum();
+  }
+
   boolean isEmpty() {
-    return awaited.isEmpty() && waiting.values().stream().allMatch(Set::isEmpty);
+    return requestCount() == 0;
   }
 
   /** Gives every request the same result, including those that the handlers submit. */

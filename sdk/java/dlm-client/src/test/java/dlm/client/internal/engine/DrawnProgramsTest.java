@@ -44,6 +44,7 @@ class DrawnProgramsTest {
   }
 
   private static final class Program {
+    private static final long SHORT_TTL = 4 * SECOND;
     private static final long LONG_TTL = 3600 * SECOND;
 
     private record Write(Grant grant, String line, CompletableFuture<Long> offset) {}
@@ -80,6 +81,7 @@ class DrawnProgramsTest {
       checkWrites();
       changes.checkOrder(world.cluster.effects.toString());
       checkEndings();
+      checkIdleSessions();
       world.engine.close();
       world.release(anchor);
       world.run(6 * SECOND);
@@ -92,7 +94,7 @@ class DrawnProgramsTest {
 
     private void act() {
       acquires.removeIf(CompletableFuture::isDone);
-      switch (random.nextInt(22)) {
+      switch (random.nextInt(24)) {
         case 0, 1, 2, 3 -> acquire();
         case 4, 5 -> pick(acquires, this::cancel);
         case 6, 7 -> pick(inUse, this::release);
@@ -106,6 +108,8 @@ class DrawnProgramsTest {
         case 17 -> pick(changes.pending(), this::cancel);
         case 18, 19 -> pick(inUse, this::stallChange);
         case 20 -> world.deliverStalled();
+        case 21 -> world.cluster.allowsIdling = random.nextInt(3) != 0;
+        case 22 -> pick(world.cluster.idleSessions(), world.cluster::revokeSession);
         default -> world.pause(random.nextInt(4) == 0 ? someTime() : 0);
       }
     }
@@ -133,7 +137,7 @@ class DrawnProgramsTest {
         acquire.addAlso("second");
       }
       long wait = List.of(0L, someTime(), FOREVER).get(random.nextInt(3));
-      var call = world.acquire(acquire, random.nextBoolean() ? 4 * SECOND : LONG_TTL, wait);
+      var call = world.acquire(acquire, random.nextBoolean() ? SHORT_TTL : LONG_TTL, wait);
       call.thenAccept(grant -> grant.ifPresent(inUse::add));
       acquires.add(call);
       calls.add(call);
@@ -224,6 +228,15 @@ class DrawnProgramsTest {
           latest.put(write.grant, at);
         }
       }
+    }
+
+    private void checkIdleSessions() {
+      world.opensForAPair(SHORT_TTL);
+      world.run(40 * SECOND);
+      List<ModelCluster.Lease> idle = world.cluster.idleSessions();
+      assertTrue(idle.size() <= 1, "several sessions idle");
+      assertTrue(idle.stream().allMatch(lease -> lease.mayIdle), "a session may not idle");
+      assertEquals(world.cluster.allowsIdling, !world.opensForAPair(SHORT_TTL), "reuse");
     }
 
     private void checkEndings() {

@@ -195,7 +195,7 @@ class EngineTest {
   @Test
   void renewalsEndAfterTheRelease() {
     world.await(world.release(world.hold("a", TTL)));
-    world.run(2 * TTL);
+    world.run(12 * TTL); // the session idles for five minutes
     world.sent.clear();
     world.run(2 * TTL);
     assertEquals(List.of(), world.sent);

@@ -43,6 +43,7 @@ final class ModelCluster {
     Answer opened;
     boolean ended;
     boolean isRevoked;
+    boolean mayIdle; // as its latest renewal, or else its open, has said
     Consumer<ServerFrame.Builder> stream;
     final Map<Long, Request> seen = new HashMap<>();
     final Map<Long, Answer> answers = new HashMap<>();
@@ -69,6 +70,7 @@ final class ModelCluster {
   /** Ignores behind_own, as a cluster does near a quota. */
   boolean nearQuota;
 
+  boolean allowsIdling = true;
   long defaultTtl = 30 * Nanos.SECOND;
   long maxTtl = FOREVER;
 
@@ -195,7 +197,7 @@ final class ModelCluster {
       lease.ttl = open.getTtlNanos() == 0 ? defaultTtl : open.getTtlNanos();
       lease.deadline = now + lease.ttl;
       lease.opened =
-          state(lease)
+          renewal(lease)
               .setSession(lease.id)
               .setKey(open.getKey())
               .setTtlNanos(lease.ttl)
@@ -205,6 +207,19 @@ final class ModelCluster {
       byKey.put(open.getKey(), lease);
     }
     return byKey.get(open.getKey());
+  }
+
+  private Answer.Builder renewal(Lease lease) {
+    lease.mayIdle = allowsIdling;
+    return state(lease).setMayIdle(allowsIdling);
+  }
+
+  /** Returns the open sessions that hold no lock. It omits those that only a late Open has made. */
+  List<Lease> idleSessions() {
+    return sessions.values().stream()
+        .filter(lease -> !lease.ended && lease.highest > 0)
+        .filter(lease -> holds.values().stream().noneMatch(held -> held.owner == lease))
+        .toList();
   }
 
   private Answer.Builder state(Lease lease) {
@@ -276,7 +291,7 @@ final class ModelCluster {
 
   private void execute(Lease lease, Request request) {
     switch (request.getOpCase()) {
-      case KEEP_ALIVE -> finish(request, state(lease));
+      case KEEP_ALIVE -> finish(request, renewal(lease));
       case ACQUIRE -> enqueue(lease, request);
       case CANCEL ->
           finish(

@@ -47,6 +47,7 @@ final class Simulation implements Effects {
   final Engine engine;
   final Set<Dial> connections = new LinkedHashSet<>();
   final List<Request> sent = new ArrayList<>();
+  final List<String> warnings = new ArrayList<>();
   long latency = MILLISECOND;
   int dials;
   int reads;
@@ -154,6 +155,13 @@ final class Simulation implements Effects {
     CompletableFuture<Void> result = new CompletableFuture<>();
     grant.release(0, result);
     return result;
+  }
+
+  /** Takes and releases a free lock, and returns whether that needed a new session. */
+  boolean opensForAPair(long ttl) {
+    int before = sent.size();
+    await(release(hold("occasional", ttl)));
+    return sent.stream().skip(before).anyMatch(Request::hasOpen);
   }
 
   boolean isHeld(Grant grant) {
@@ -276,5 +284,9 @@ final class Simulation implements Effects {
   }
 
   @Override
-  public void log(Level level, String message) {}
+  public void log(Level level, String message) {
+    if (level == Level.WARNING) {
+      warnings.add(message);
+    }
+  }
 }
