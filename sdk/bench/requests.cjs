@@ -12,8 +12,8 @@ function ownRequest() {
   const { Server } = require(`${library}/dist/server.js`);
   const server = new Server({ host: "127.0.0.1", port: Number(port) }, {});
   return (done) => {
-    const exchange = new Exchange(() => done(exchange.status, exchange.text()));
-    server.send(PATH, undefined, exchange, server.shared);
+    const exchange = new Exchange({ ring: () => done(exchange.status, exchange.text()) });
+    server.send(PATH, undefined, exchange);
   };
 }
 

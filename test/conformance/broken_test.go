@@ -151,16 +151,16 @@ var bugs = []bug{
 
 	// These edits are made in the compiler's output, so they use only text that it leaves as it is.
 	{"typescript", "expired-needs-one-mark", expiredAndInDoubt, result, []edit{
-		{"attempt.ts", "maybeRemembered().every(", "maybeRemembered().some("},
+		{"send.ts", "maybeRemembered().every(", "maybeRemembered().some("},
 	}},
 	{"typescript", "expired-ignores-the-mark", expiredAndRevoked, result, []edit{
-		{"attempt.ts", "marked === true", "false"},
+		{"send.ts", "body.expired_unused === true", "false"},
 	}},
 	{"typescript", "expired-needs-no-mark", expiredAndRefused, result, []edit{
-		{"attempt.ts", "marked === true", "true"},
+		{"send.ts", "body.expired_unused === true", "true"},
 	}},
 	{"typescript", "lease-from-answer", lateRenewal, safeLeases, []edit{
-		{"session.ts", "lease.until, call.sent + ", `lease.until, require("./clock.js").now() + `},
+		{"session.ts", "lease.until, call.sent + ", "lease.until, now() + "},
 	}},
 	{"typescript", "held-ignores-clock", blockedPastLease(false), safeLeases, []edit{
 		{"hold.ts", "if (this.token && !this.lost && ", "if (false && "},
@@ -169,17 +169,17 @@ var bugs = []bug{
 		{"clock.ts", "return after + jumped;", "return after;"},
 	}},
 	{"typescript", "repeat-with-new-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
-		{"cluster.ts", "const firstFailure = ", `if (this.#body?.includes('"append"')) throw error; const firstFailure = `},
+		{"send.ts", "const firstFailure = ", `if (this.#body?.includes('"append"')) throw error; const firstFailure = `},
 		{"batch.ts", "call.alone = invalid;", "call.sequence = 0; call.onError = undefined;"},
 	}},
 	{"typescript", "never-cancels", cancellation, noOrphans, []edit{
-		{"claim.ts", "if (this.#call.sequence && ", "if (false && "},
+		{"claim.ts", "if (this.call.sequence && ", "if (false && "},
 	}},
 	{"typescript", "close-forgets-losses", outage, truthful, []edit{
-		{"batch.ts", "holds.length > 0", "false"},
+		{"session.ts", "holds.length > 0", "false"},
 	}},
 	{"typescript", "proxy-ends-a-release", refusedRelease, noOrphans, []edit{
-		{"cluster.ts", "status === 413 && size > ", "status === 404 || size > "},
+		{"send.ts", "status === 413 && ", "status === 404 || "},
 		{"claim.ts", "if (status === 200 || status === 410)", "if (true)"},
 	}},
 	{"typescript", "background-still-held", backgroundRelease, safeLeases, []edit{
@@ -192,7 +192,7 @@ var bugs = []bug{
 		{"batch.ts", `this.kind === "acquires" && !pause`, "false"},
 	}},
 	{"typescript", "background-sent-once", backgroundFaults, noOrphans, []edit{
-		{"cluster.ts", "const firstFailure = ", `if (this.#body?.includes('"release"')) throw error; const firstFailure = `},
+		{"send.ts", "const firstFailure = ", `if (this.#body?.includes('"release"')) throw error; const firstFailure = `},
 		{"batch.ts", "call.alone = invalid;", `if (call.fields.includes('"release"')) call.drop(); call.onError = undefined;`},
 	}},
 	{"typescript", "background-try-fails", backgroundOvertaken, result, []edit{
@@ -202,26 +202,26 @@ var bugs = []bug{
 		{"backend.ts", "return this.windDown(", "return void this.windDown("},
 	}},
 	{"typescript", "background-exit-returns", backgroundExit, noOrphans, []edit{
-		{"engine.ts", "this.unawaited.size > 0 ? ", "this.unawaited.size > 0 ? 0 * "},
+		{"engine.ts", "EXIT_WAIT : GRACE", "EXIT_WAIT : 0"},
 	}},
 	{"typescript", "late-write-stays-awaited", abandonedWrite, ordered, []edit{
 		{"batch.ts", "this.window.unanswered.delete(this.sequence);", ""},
 	}},
 	{"typescript", "limit-misses-a-pause", missedPause, safeLeases, []edit{
-		{"limits.ts", "sample.sent < this.sent", "true"},
+		{"lease.ts", "renewal.sent < this.sent", "true"},
 	}},
 	{"typescript", "limit-misses-a-rollback", forgottenExtend, safeLeases, []edit{
-		{"limits.ts", "limit.leader !== leader", "false"},
+		{"session.ts", "limit.leader !== leader", "false"},
 	}},
 	{"typescript", "keeps-old-certificate", newCertificate, noLoss, []edit{
-		{"server.ts", "context !== current", "false"},
+		{"cluster.ts", "context !== current", "false"},
 	}},
 	{"typescript", "keeps-old-address", movedName, noLoss, []edit{
 		{"server.ts", "address === ip", "true"},
 	}},
 	{"typescript", "reads-any-file", largeFile, oneFile, []edit{
-		{"download.ts", "this.#id ??= file;", "this.#id = undefined;"},
-		{"download.ts", "if (file !== this.#id)", "if (false)"},
+		{"download.ts", "id ??= found;", ""},
+		{"download.ts", "if (found !== id)", "if (false)"},
 	}},
 	{"typescript", "partition-moves-under-its-work", changingFleet, safeLeases, []edit{
 		{"worker.ts", "hold.lose(`partition", "Promise.resolve().then(() => this.release(hold)); hold.lose(`partition"},

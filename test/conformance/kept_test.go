@@ -1,6 +1,6 @@
 package conformance
 
-// The scenarios of this file change a client's certificate or its server's address between two sessions.
+// The scenarios of this file change a client's certificate or its server's address between two uses.
 
 import (
 	"net"
@@ -53,7 +53,7 @@ func (t *tunnel) survivors(action func()) (n int) {
 	return n
 }
 
-// occasionalWorker returns a client that has no session, and has come back once, so it keeps its connections.
+// occasionalWorker returns a client that is idle, and has come back once, so it keeps its connections.
 func (p *process) occasionalWorker(variables ...string) *actor {
 	a := p.direct("worker", variables...)
 	a.ttl = p.run.lease(2 * time.Second)
@@ -64,8 +64,7 @@ func (p *process) occasionalWorker(variables ...string) *actor {
 
 func (a *actor) workOnce() {
 	a.acquire(theLock).release()
-	a.run.untilNoSession(a)
-	a.run.sleep(a.ttl / 2) // for the client to notice
+	a.run.sleep(3 * a.ttl / 2) // until the client has closed its session, or keeps it as idle
 }
 
 // newCertificate replaces the certificate files of a client that keeps its connections open.

@@ -126,7 +126,7 @@ var violations = map[string][]violation{
 			{"engine/HoldLimit.java", "Renew.Builder renew =", "if (token != grant.token) { return; }\nRenew.Builder renew ="},
 		}},
 		{"typescript", "limit-from-answer", "late-limit", safeLeases, []edit{
-			{"claim.ts", "return sent + ", `return require("./clock.js").now() + `},
+			{"claim.ts", "answered(limitMs, sent, ", "answered(limitMs, now(), "},
 		}},
 		{"java", "timeout-restores-the-limit", "abandoned-extend", safeLeases, []edit{
 			{"engine/HoldLimit.java", "mayHaveEffect = true;", ""},

@@ -1,12 +1,11 @@
 /** The holds of one client, whether a cluster or the fake grants them. */
 
-import { keepRunning, now, Patience, sleep } from "./clock.js";
-import { GRACE, type Hold, type Owner } from "./hold.js";
-import type { Leader } from "./observer.js";
+import { cancel, keepRunning, now, sleep, timerAt } from "./clock.js";
+import { byName, GRACE, type Hold, type Owner } from "./hold.js";
+import type { Leaders } from "./observer.js";
 import type { Queries } from "./queries.js";
+import { Queues } from "./queues.js";
 import type { Watch, Watcher } from "./watch.js";
-
-const releases = new Patience(GRACE);
 
 export abstract class Backend implements Owner {
   abstract readonly queries: Queries;
@@ -15,18 +14,14 @@ export abstract class Backend implements Owner {
   /** Started, and neither ended nor forgotten, in order. */
   protected readonly holds = new Set<Hold>();
   protected readonly releasing = new Set<Hold>();
-  /** By lock: the holds whose background release has no answer. */
-  protected readonly unawaited = new Map<string, Set<Hold>>();
+  /** The holds whose background release has no answer. */
+  protected readonly unawaited = new Queues(byName);
 
   /** Calls the hold's `awaitGrant`, and later its `grant` or `fail`. */
   protected abstract acquire(hold: Hold): void;
-  abstract observe(name: string, within: number, signal: AbortSignal): AsyncGenerator<Leader | null, void, undefined>;
+  abstract observe(name: string, within: number, signal: AbortSignal): Leaders;
   /** Returns a watch that has not started yet. */
   abstract watch(name: string, watcher: Watcher): Watch;
-  /** Sets a worker's timer, and returns a function that cancels it. */
-  abstract after(delay: number, action: () => void): () => void;
-  /** Keeps the process running for a worker, until the returned function is called. */
-  abstract keepRunning(): () => void;
 
   /** Gives up whatever no hold needs, and reports whether that is done. */
   protected disconnect(): boolean {
@@ -37,8 +32,13 @@ export abstract class Backend implements Owner {
     return now();
   }
 
-  limitWait(onEnd: () => void): () => void {
-    return releases.begin(onEnd);
+  after(delay: number, action: () => void): () => void {
+    const timer = timerAt(now() + delay, action);
+    return () => cancel(timer);
+  }
+
+  keepRunning(): () => void {
+    return keepRunning();
   }
 
   start(hold: Hold): void {
@@ -54,22 +54,17 @@ export abstract class Backend implements Owner {
   onEnded(hold: Hold): void {
     this.holds.delete(hold);
     this.releasing.add(hold);
-    if (!hold.request.releaseInBackground || !hold.token) return;
-    for (const name of hold.request.names) this.unawaited.getOrInsertComputed(name, () => new Set()).add(hold);
+    if (hold.request.releaseInBackground && hold.token) this.unawaited.append(hold);
   }
 
   onReleased(hold: Hold): void {
     this.releasing.delete(hold);
-    for (const name of hold.request.names) {
-      const unawaited = this.unawaited.get(name);
-      unawaited?.delete(hold);
-      if (unawaited?.size === 0) this.unawaited.delete(name);
-    }
+    this.unawaited.remove(hold);
   }
 
   /** Returns the holds of these locks whose background release has no answer. They must not fail a new acquire. */
   unawaitedReleases(names: readonly string[]): readonly Hold[] {
-    return this.unawaited.size > 0 ? names.flatMap((name) => [...(this.unawaited.get(name) ?? [])]) : [];
+    return this.unawaited.isEmpty() ? [] : names.flatMap((name) => [...this.unawaited.of(name)]);
   }
 
   /** Ends the waits, reports each lock as lost, and gives the callbacks time to end. */

@@ -8,8 +8,10 @@
 
 import { randomUUID } from "node:crypto";
 import { afterTurn, Alarm, jitter, now, sleep, soon, timerAt } from "./clock.js";
-import { checked, type Cluster, LARGE, type Query, type Reply, Route, SLOW_LINK } from "./cluster.js";
-import { AccessDeniedError, DlmError, fromResponse, InvalidArgumentError, UnavailableError } from "./errors.js";
+import type { Cluster } from "./cluster.js";
+import { AccessDeniedError, DlmError, errorOf, type Failure, InvalidArgumentError, UnavailableError } from "./errors.js";
+import type { Stated } from "./lease.js";
+import { ask, BATCH, call, type Copy, LARGE, type Query, Route, SLOW_LINK } from "./send.js";
 import type { Slot } from "./slots.js";
 import type { Choice } from "./tokens.js";
 
@@ -27,6 +29,7 @@ export interface Opened {
   held_ms: number;
   window: number;
   features?: string[];
+  may_idle?: boolean;
 }
 
 export interface Loss {
@@ -37,18 +40,13 @@ export interface Loss {
 }
 
 /** The result of one request. Each kind has only some of the fields. */
-export interface Result {
-  status: number;
-  reason?: string;
-  message?: string;
-  expired?: boolean;
+export interface Result extends Failure, Stated {
   token?: string;
   slots?: number[];
   named_slots?: Slot[];
   also?: { lock: string; token: string; slots?: number[] }[];
   held_ms?: number;
-  limit_ms?: number;
-  deadline_ms?: number;
+  may_idle?: boolean;
   stamp_ms?: number;
   drift_ppm?: number;
   offset?: number;
@@ -67,10 +65,6 @@ interface Polled {
   results: { session: string; sequence: string; result: Result }[];
 }
 
-export function errorOf({ status, message = "", reason = "", expired }: Result): DlmError {
-  return fromResponse(status, message, reason, expired);
-}
-
 /** The numbered requests of one session. */
 export class Window {
   readonly handle: string;
@@ -87,6 +81,8 @@ export class Window {
   refused = false;
   /** Whether it takes no acquires until it is renewed with the newest token. */
   outdated = false;
+  /** Whether it has had no lock for a while, and no acquire has got a result since. */
+  idle = false;
   #last = 0;
 
   /** `token` has opened or last renewed it. `screen` sees each failure before the call's own handler. */
@@ -114,17 +110,12 @@ export class Window {
     this.unanswered.add(++this.#last);
     return this.#last;
   }
-
-  /** Ends the session. Its holds count as finished, except for the listed ones. */
-  close(holds: string[], onClosed: () => void): void {
-    this.closing = true;
-    const listed = holds.length > 0 ? `,"holds":[${holds.join()}]` : "";
-    this.channel.releases.add(new Call(this, `"op":"close"${listed}`, onClosed));
-  }
 }
 
 /** One numbered request. It is repeated until it has a result or is dropped. */
 export class Call {
+  /** Its request as JSON, without the braces. */
+  readonly fields: string;
   /** 0 until it is first sent. */
   sequence = 0;
   /** When it was first sent. */
@@ -146,11 +137,13 @@ export class Call {
   /** `onError` is told when all servers refuse the client. The repeats go on. At `neededBy`, a lock is lost without the result. */
   constructor(
     readonly window: Window,
-    readonly fields: string,
+    request: object,
     readonly onResult: (result: Result, call: Call) => void,
     readonly onError?: (error: DlmError) => void,
     readonly neededBy = Infinity,
-  ) {}
+  ) {
+    this.fields = JSON.stringify(request).slice(1, -1);
+  }
 
   /** Returns the tokens for its repeat after a denial. */
   tokens(): string[] {
@@ -182,7 +175,7 @@ export class Call {
 }
 
 export class Lane {
-  readonly route: Route;
+  readonly route = new Route();
   /** When a batch last got results, even if they only asked for a repeat. */
   answered = -Infinity;
   #busy = false;
@@ -192,9 +185,7 @@ export class Lane {
   constructor(
     private readonly channel: Channel,
     private readonly kind: "renewals" | "acquires" | "limited",
-  ) {
-    this.route = new Route(true, kind === "renewals");
-  }
+  ) {}
 
   add(call: Call): Call {
     this.#queue.push(call);
@@ -204,14 +195,14 @@ export class Lane {
   }
 
   /** Returns the result of a call, or throws its failure. */
-  async ask(window: Window, fields: string, patience: number, signal?: AbortSignal): Promise<Result> {
+  async ask(window: Window, request: object, patience: number, signal?: AbortSignal): Promise<Result> {
     const answered = new Alarm();
     let outcome: Result | DlmError | undefined;
     const settle = (first: Result | DlmError): void => {
       outcome ??= first;
       answered.ring();
     };
-    const call = this.add(new Call(window, fields, settle, settle));
+    const call = this.add(new Call(window, request, settle, settle));
     try {
       await answered.sleepUntil(now() + patience, signal);
       outcome ??= this.route.error();
@@ -281,25 +272,39 @@ export class Lane {
   /** Returns the calls that have to be sent again. */
   async #send(batch: Call[]): Promise<Call[]> {
     const { channel, route } = this;
-    const body = this.#encode(batch);
-    const takes = body.length > LARGE ? body.length / SLOW_LINK : 0;
-    const hedge = this.kind === "renewals" ? channel.renewalHedge() : channel.cluster.hedge(HEDGE);
-    const neededBy = this.kind === "renewals" ? () => this.#neededBy() : undefined;
-    route.expect(now() + takes);
+    const query = this.#queryOf(batch);
+    route.expect(now() + query.takes);
     const { unrefused } = route;
-    const tokens = this.#chooseTokens(batch[0]!);
-    let reply: Reply<Answered>;
+    let answer: Copy<Answered>;
     try {
-      const answer = await channel.cluster.ask({ path: "/v1/batch", body, hedge, takes, cluster: channel.clusterId, route, neededBy, tokens });
-      if (answer.status === 403) endSessions(batch, answer.exchange.unused);
-      reply = checked(answer);
+      answer = await ask(channel.cluster, query);
+      endSessions(batch, answer.unused);
+      answer.checked();
     } catch (error) {
       for (const call of batch) call.doubtful ||= route.unrefused > unrefused;
       // A lease that runs out then names the cause.
       if (error instanceof AccessDeniedError) route.failures.set(channel.cluster.preferred, error);
       return refused(batch, error as DlmError);
     }
-    return this.#deliver(batch, reply);
+    return this.#deliver(batch, answer);
+  }
+
+  #queryOf(batch: Call[]): Query & { takes: number } {
+    const [{ channel }, first, renews] = [this, batch[0]!, this.kind === "renewals"];
+    const body = this.#encode(batch);
+    return {
+      path: BATCH,
+      body,
+      signature: "results",
+      takes: body.length > LARGE ? body.length / SLOW_LINK : 0,
+      hedge: renews ? channel.renewalHedge() : channel.cluster.hedge(HEDGE),
+      cluster: channel.clusterId,
+      route: this.route,
+      reserved: renews || first.window.idle, // the renewals keep that connection open
+      upkeep: first.window.idle && this.kind !== "acquires",
+      neededBy: renews ? () => this.#neededBy() : undefined,
+      tokens: this.#chooseTokens(first),
+    };
   }
 
   #chooseTokens(first: Call): Choice {
@@ -310,19 +315,18 @@ export class Lane {
   }
 
   /** Returns the calls that have to be sent again. */
-  #deliver(batch: Call[], reply: Reply<Answered>): Call[] {
+  #deliver(batch: Call[], { body, server, token, refused: [refusal] }: Copy<Answered>): Call[] {
     const { channel, route } = this;
-    const { token, refusal } = reply.exchange;
     this.answered = now();
-    if (refusal) channel.cluster.tokens.fallBack(token, refusal, { endedMailbox: false });
-    const leaderChanged = channel.leader !== undefined && channel.leader !== reply.body.leader;
-    channel.leader = reply.body.leader;
+    if (refusal) channel.cluster.tokens.fallBack(token, String(refusal.body.message), { endedMailbox: false });
+    const leaderChanged = channel.leader !== undefined && channel.leader !== body.leader;
+    channel.leader = body.leader;
     for (const window of leaderChanged ? channel.windows : []) window.screen({ reason: "leader_changed" });
     const again: Call[] = [];
-    for (const [index, result] of reply.body.results.entries()) {
+    for (const [index, result] of body.results.entries()) {
       const call = batch[index]!;
       if (result.status === 503) {
-        route.failures.set(reply.server, new UnavailableError(result.message!, result.reason!));
+        route.failures.set(server, new UnavailableError(result.message!, result.reason!));
         [call.doubtful, call.denied] = [true, []];
         again.push(call);
       } else if (result.status === 403 && this.#mayNeedAnother(call, token)) {
@@ -336,7 +340,7 @@ export class Lane {
       } else if (call.wanted()) {
         [call.queued, call.denied] = [true, []];
         call.window.unanswered.delete(call.sequence);
-        channel.queued(call, reply.body.mailbox);
+        channel.queued(call, body.mailbox);
         call.onResult(result, call);
       }
     }
@@ -403,8 +407,10 @@ export class Channel {
   readonly releases = new Lane(this, "limited");
   readonly appends = new Lane(this, "limited");
   leader: string | undefined;
+  /** The session that was last left without locks. Only that one may stay open for long. */
+  lastUsed?: Window;
   readonly #queued = new Map<string, Call>(); // in the order of asking
-  readonly #route = new Route(true);
+  readonly #route = new Route();
   readonly #delayed: Call[] = []; // releases
   #standby?: AbortController;
   #mailbox = "";
@@ -509,10 +515,10 @@ export class Channel {
     this.#standby = undefined;
   }
 
-  #askMailbox(how: Partial<Query> & { takes: number }): Promise<Reply<Polled> | undefined> {
+  #askMailbox(how: Partial<Query> & { takes: number }): Promise<Copy<Polled> | undefined> {
     const body = { client: this.id, mailbox: this.#mailbox, after: this.#position, poll: how.takes / 1000 };
-    const tokens = this.cluster.tokens.forBatches;
-    return this.cluster.call<Polled>({ path: "/v1/batch/poll", body, cluster: this.clusterId, tokens, ...how }).catch(() => undefined);
+    const query = { path: `${BATCH}/poll`, body, signature: "results", cluster: this.clusterId, tokens: this.cluster.tokens.forBatches };
+    return call<Polled>(this.cluster, { ...query, ...how }).catch(() => undefined);
   }
 
   #deliver({ results }: Polled): void {

@@ -1,6 +1,5 @@
 import { inspect } from "node:util";
 import type { Backend } from "./backend.js";
-import { link } from "./clock.js";
 import { Engine } from "./engine.js";
 import { closedError, InvalidArgumentError, NotAcquiredError } from "./errors.js";
 import { Hold } from "./hold.js";
@@ -48,11 +47,11 @@ function checkOptions(options: object, known: string[]): void {
  *
  * A held lock, a wait, a pending write, an observer or a worker keeps the process running; an idle client does not.
  * After `process.exit`, locks expire with their TTL. A session without locks is closed after at most 10 s. A client
- * that locks repeatedly keeps its idle connections for 25 s or more.
+ * that locks again after that keeps one idle session for five minutes, unless the session counts against a quota, and
+ * its idle connections for 25 s or more.
  */
 export class Client {
   readonly #backend: Backend;
-  readonly #queries = new Set<AbortController>(); // in progress, with the observers
 
   /** Checks the settings. It does not connect yet. */
   constructor(options?: ClientOptions);
@@ -60,7 +59,7 @@ export class Client {
   constructor(options: ClientOptions, fake: Backend);
   constructor(options: ClientOptions = {}, fake?: Backend) {
     checkOptions(options, CLIENT_OPTIONS);
-    this.#backend = fake ?? new Engine(settingsOf(options), options.label, options.retryForMs ?? 30_000);
+    this.#backend = fake ?? new Engine(settingsOf(options), options.label, options.retryForMs ?? 30_000, new WeakRef(this));
   }
 
   /**
@@ -197,7 +196,6 @@ export class Client {
    * to do, or else expires. If its slots have been marked, `close` releases it.
    */
   close(): Promise<void> {
-    for (const query of this.#queries) query.abort(closedError());
     return this.#backend.close();
   }
 
@@ -209,14 +207,13 @@ export class Client {
   #begin(given: AbortSignal | undefined): [AbortSignal, () => void] {
     given?.throwIfAborted();
     const query = new AbortController();
-    const unlink = link(given, query);
-    this.#queries.add(query);
+    const onClose = (): void => query.abort(closedError());
+    this.#backend.onClose.add(onClose);
     const end = (): void => {
-      this.#queries.delete(query);
-      unlink();
+      this.#backend.onClose.delete(onClose);
       query.abort(ENDED);
     };
-    return [query.signal, end];
+    return [given ? AbortSignal.any([given, query.signal]) : query.signal, end];
   }
 
   async #ask<T>({ signal: given }: QueryOptions, ask: (signal: AbortSignal) => Promise<T>): Promise<T> {

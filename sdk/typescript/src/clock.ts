@@ -1,18 +1,18 @@
 /** The clock for leases, and waiting by it. All times are milliseconds. */
 
+import { performance } from "node:perf_hooks";
+
 /** The longest sleep. Timers stand still during a suspend, so a sleeper must read the clock again. */
 export const TICK = 500;
 
 // The real ones, whatever a test framework installs later.
 const { Date, setTimeout, setInterval, setImmediate } = globalThis;
-const nanoseconds = process.hrtime.bigint.bind(process.hrtime);
+const monotonic = performance.now.bind(performance);
 export const cancel = clearTimeout;
 /** Runs an action before the event loop next waits. */
 export const afterTurn = (action: () => void): void => void setImmediate(action);
-export const afterInput = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 const NOISE = 20;
-const monotonic = (): number => Number(nanoseconds()) / 1e6;
 /** `Date.now` as of the first reading. A test that replaces it later does not simulate a suspend. */
 let wallClock: (() => number) | undefined;
 let offset = Infinity;
@@ -60,25 +60,21 @@ export function jitter(low: number, high: number): number {
 /** Lets one task sleep until a moment, or until something wakes it. The sleep lets the process exit. */
 export class Alarm {
   #rung = false;
-  #wake = (): void => {};
+  #wake?: () => void;
 
   readonly ring = (): void => {
     this.#rung = true;
-    this.#wake();
+    this.#wake?.();
   };
+
+  readonly #reminder = new Reminder(this.ring);
 
   /** Throws the signal's reason if it aborts. */
   async sleepUntil(moment: number, signal?: AbortSignal): Promise<void> {
     signal?.addEventListener("abort", this.ring);
-    while (!this.#rung && !signal?.aborted && now() < moment) {
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, Math.max(1, Math.min(moment - now(), TICK))).unref();
-        this.#wake = () => {
-          cancel(timer);
-          resolve();
-        };
-      });
-    }
+    this.#reminder.set(moment);
+    if (!this.#rung && !signal?.aborted) await new Promise<void>((resolve) => (this.#wake = resolve));
+    this.#reminder.set(Infinity);
     signal?.removeEventListener("abort", this.ring);
     this.#rung = false;
     signal?.throwIfAborted();
@@ -94,64 +90,32 @@ export function timerAt(moment: number, action: () => void): NodeJS.Timeout {
   return setTimeout(action, Math.max(0, Math.ceil(moment - now()))).unref();
 }
 
-/** Runs an action at a moment that is usually put off or cleared before it comes. Neither touches the timer. */
+/** Runs an action at a moment that is usually put off before it comes. That does not touch the timer. */
 export class Reminder {
-  #moment = Infinity;
+  moment = Infinity;
   #timer?: NodeJS.Timeout;
   #timerAt = Infinity;
 
   constructor(private readonly action: () => void) {}
 
-  set(moment: number, time: number): void {
-    this.#moment = moment;
-    const next = Math.min(moment, time + TICK);
-    if (next >= this.#timerAt) return;
+  set(moment: number): void {
+    this.moment = moment;
+    if (moment >= this.#timerAt) return;
     cancel(this.#timer);
-    [this.#timer, this.#timerAt] = [timerAt(next, this.#onTimer), next];
-  }
-
-  clear(): void {
-    this.#moment = Infinity;
+    this.#timerAt = Math.min(moment, now() + TICK);
+    this.#timer = timerAt(this.#timerAt, this.#onTimer);
   }
 
   readonly #onTimer = (): void => {
-    const time = now();
     this.#timerAt = Infinity;
-    if (this.#moment === Infinity) return;
-    if (time < this.#moment) return this.set(this.#moment, time);
-    this.clear();
-    this.action();
+    if (now() < this.moment) return this.set(this.moment);
+    // After a blocked event loop, timers run first. A response that puts the moment off may be waiting in its socket.
+    afterTurn(() => {
+      if (now() < this.moment) return;
+      this.moment = Infinity;
+      this.action();
+    });
   };
-}
-
-/** Limits waits to one duration. They end in the order in which they began, so they share a timer. */
-export class Patience {
-  readonly #deadlines = new Map<() => void, number>();
-  readonly #reminder = new Reminder(() => this.#endDue());
-
-  constructor(private readonly duration: number) {}
-
-  /** Keeps the process running, and calls `onEnd` when the time has passed or the returned function is called. */
-  begin(onEnd: () => void): () => void {
-    const [time, letExit] = [now(), keepRunning()];
-    const end = (): void => {
-      if (!this.#deadlines.delete(end)) return;
-      if (this.#deadlines.size === 0) this.#reminder.clear();
-      letExit();
-      onEnd();
-    };
-    if (this.#deadlines.size === 0) this.#reminder.set(time + this.duration, time);
-    this.#deadlines.set(end, time + this.duration);
-    return end;
-  }
-
-  #endDue(): void {
-    const time = now();
-    for (const [end, deadline] of this.#deadlines) {
-      if (deadline > time) return this.#reminder.set(deadline, time);
-      end();
-    }
-  }
 }
 
 /** Runs an action after the current step. */
@@ -171,12 +135,4 @@ export function keepRunning(): () => void {
     if (!ended && --reasonsToRun === 0) running?.unref();
     ended = true;
   };
-}
-
-/** Aborts a controller when a signal aborts, until the returned function is called. */
-export function link(signal: AbortSignal | undefined, controller: AbortController): () => void {
-  const abort = (): void => controller.abort(signal?.reason);
-  if (signal?.aborted) abort();
-  signal?.addEventListener("abort", abort);
-  return () => signal?.removeEventListener("abort", abort);
 }

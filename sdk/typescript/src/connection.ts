@@ -1,53 +1,79 @@
 /** A minimal HTTP/1.1 client connection. A request through node:http costs several times the CPU time (sdk/bench/sides). */
 
 import type { Socket } from "node:net";
+import type { SecureContext } from "node:tls";
+import { type Alarm, cancel, now, timerAt } from "./clock.js";
 
 const MAX_BODY = 16 << 20;
+const MOST_BUFFERED = 256 << 10; // bytes of a stream; the rest stays in the network
 const MAX_HEAD = 64 << 10;
 const EMPTY = Buffer.alloc(0);
 const LINE_END = Buffer.from("\r\n");
 const BLANK_LINE = Buffer.from("\r\n\r\n");
+const LENGTHS = /\r\ncontent-length:[^\r]*/g;
 /** By radix. The size of a chunk may be followed by extensions. */
 const NUMBER = { 10: /^\d+$/, 16: /^\s*[\da-f]+\s*(;|$)/i };
 
-/** A request and its response. It calls `onEnd` once, unless it is aborted. */
+/** A request and its response. It rings the alarm at its end, and at each piece of a stream. */
 export class Exchange {
   /** The one that the request carries. */
   token = "";
   status = 0;
-  /** The status line and the headers, in lower case. */
+  /** The status line and the headers, in lower case and with their line ends. */
   head = "";
   error?: Error;
   ended = false;
   /** Whether its connection had served an earlier request. */
   reused = false;
   connection?: Connection;
-  /** Takes the body of a successful response as it arrives. */
-  onPiece?: (piece: Buffer) => void;
-  #pieces: Buffer[] = [];
+  readonly #pieces: Buffer[] = [];
   #size = 0;
 
-  constructor(private readonly onEnd: () => void) {}
+  constructor(
+    private readonly alarm: Alarm,
+    private readonly streams = false,
+  ) {}
 
   /** Returns a header's value, in lower case. */
   header(name: string): string | undefined {
-    return this.#values(name)[0];
+    const at = this.head.indexOf(`\r\n${name}:`);
+    if (at < 0) return undefined;
+    const start = at + name.length + 3;
+    return this.head.slice(start, this.head.indexOf("\r", start)).trim();
   }
 
   /** Returns the text of Content-Length. Throws if it is repeated with another value. */
   length(): string | undefined {
-    const [first, ...others] = this.#values("content-length");
-    if (others.some((other) => other !== first)) throw new Error("the response has conflicting lengths");
-    return first;
+    const lengths = this.head.match(LENGTHS)?.map((line) => line.slice(line.indexOf(":") + 1).trim());
+    if (lengths?.some((other) => other !== lengths[0])) throw new Error("the response has conflicting lengths");
+    return lengths?.[0];
   }
 
-  #values(name: string): string[] {
-    const following = this.head.split(`\r\n${name}:`).slice(1);
-    return following.map((text) => text.split("\r", 1)[0]!.trim());
+  isStream(): boolean {
+    return this.streams && this.status === 200;
+  }
+
+  /** Reports whether it is a stream with pieces that have not been read. */
+  hasPieces(): boolean {
+    return this.isStream() && this.#size > 0;
+  }
+
+  isAnswered(): boolean {
+    return this.ended || this.hasPieces();
   }
 
   text(): string {
     return (this.#pieces.length === 1 ? this.#pieces[0]! : Buffer.concat(this.#pieces)).toString();
+  }
+
+  /** Returns the next piece of a stream, unless it has ended or none comes in time. */
+  async read(until: number, signal: AbortSignal): Promise<Buffer | undefined> {
+    signal.throwIfAborted();
+    while (!this.isAnswered() && now() < until) await this.alarm.sleepUntil(until, signal);
+    const piece = this.#pieces.shift();
+    this.#size -= piece?.length ?? 0;
+    if (this.#size === 0 && !this.ended) this.connection?.socket.resume();
+    return piece;
   }
 
   abort(): void {
@@ -56,47 +82,36 @@ export class Exchange {
     this.connection?.close();
   }
 
-  /** Leaves the rest of the response in the network until `resume`. */
-  pause(): void {
-    if (!this.ended) this.connection?.setPaused(true);
-  }
-
-  resume(): void {
-    if (!this.ended) this.connection?.setPaused(false);
-  }
-
   end(error?: Error): void {
     if (this.ended) return;
     [this.ended, this.error] = [true, error];
-    this.onEnd();
-  }
-
-  protected setResponse(status: number, head: string, text: string): void {
-    [this.status, this.head] = [status, head];
-    [this.#pieces, this.#size] = [[Buffer.from(text)], text.length];
+    this.alarm.ring();
   }
 
   take(piece: Buffer): void {
-    if (this.onPiece && this.status === 200) return this.onPiece(piece);
     this.#size += piece.length;
     if (this.#size > MAX_BODY) throw new Error("the response is too large");
     this.#pieces.push(piece);
+    if (!this.isStream()) return;
+    if (this.#size > MOST_BUFFERED) this.connection?.socket.pause();
+    this.alarm.ring();
   }
 }
 
 export class Connection {
-  closed = false;
   #data: Buffer = EMPTY;
   #atEnd = false;
-  #paused = false;
   #outdated = false;
   #exchange?: Exchange;
   #parser?: Generator<void, boolean>;
+  #idleSince = Infinity;
+  #timer?: NodeJS.Timeout;
 
-  /** The socket never keeps the process running. `onIdle` is called when another request may follow. */
+  /** It closes after `idleTime` without a request. The socket never keeps the process running. */
   constructor(
-    private readonly socket: Socket,
-    private readonly onIdle: (connection: Connection) => void,
+    readonly socket: Socket,
+    readonly idleTime: number,
+    readonly context?: SecureContext,
   ) {
     socket.unref().setNoDelay(true);
     socket.on("data", (data: Buffer) => {
@@ -111,22 +126,28 @@ export class Connection {
     socket.on("close", () => this.#fail(new Error("socket hang up")));
   }
 
+  isIdle(): boolean {
+    return !this.#exchange && !this.socket.destroyed;
+  }
+
   send(request: string, exchange: Exchange): void {
     [this.#exchange, this.#parser, exchange.connection] = [exchange, this.#parse(exchange), this];
     this.socket.write(request);
   }
 
-  setPaused(paused: boolean): void {
-    if (paused === this.#paused) return;
-    this.#paused = paused;
-    if (paused) this.socket.pause();
-    else this.socket.resume();
-  }
-
   close(): void {
-    this.closed = true;
+    cancel(this.#timer);
     this.socket.destroy();
   }
+
+  /** Its timer is left alone while requests come. */
+  readonly #closeIfUnused = (): void => {
+    const end = this.#idleSince + this.idleTime;
+    this.#timer = undefined;
+    if (!this.isIdle()) return;
+    if (now() >= end) this.close();
+    else this.#timer = timerAt(end, this.#closeIfUnused);
+  };
 
   /** Closes it as soon as it is idle. */
   retire(): void {
@@ -151,10 +172,10 @@ export class Connection {
       return this.#fail(error as Error);
     }
     if (!step.done) return;
-    this.setPaused(false);
-    this.#exchange = undefined;
-    if (step.value && this.#data.length === 0 && !this.closed && !this.#outdated) this.onIdle(this);
-    else this.close();
+    if (exchange.isStream()) this.socket.resume();
+    [this.#exchange, this.#idleSince] = [undefined, now()];
+    if (!step.value || this.#data.length > 0 || this.#outdated) this.close();
+    else if (!this.#timer) this.#closeIfUnused();
     exchange.end();
   }
 
@@ -163,7 +184,7 @@ export class Connection {
     do {
       while (this.#data.length < 7) yield;
       if (this.#data.toString("latin1", 0, 7) !== "HTTP/1.") throw new Error("the response is not HTTP");
-      exchange.head = (yield* this.#until(BLANK_LINE)).toLowerCase();
+      exchange.head = `${yield* this.#until(BLANK_LINE)}\r\n`.toLowerCase();
       exchange.status = sizeOf(exchange.head.slice(9, 12), 10);
     } while (exchange.status < 200); // interim responses have no body
     const hasBody = exchange.status !== 204 && exchange.status !== 304;

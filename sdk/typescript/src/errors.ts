@@ -72,8 +72,15 @@ const byStatus: Record<number, typeof DlmError> = {
 const EXPIRED_IN_0_12 = /the token of ".*" (may have )?expired|no open session uses it/;
 const expiries = new WeakSet<DlmError>();
 
-/** Returns the error for a server's error response. A server of 0.12 does not send `expired`. */
-export function fromResponse(status: number, message: string, reason: string, expired?: boolean): DlmError {
+/** A server's error response, or the failed result of a request in a batch. A server of 0.12 does not send `expired`. */
+export interface Failure {
+  status: number;
+  message?: string;
+  reason?: string;
+  expired?: boolean;
+}
+
+export function errorOf({ status, message = "", reason = "", expired }: Failure): DlmError {
   if (reason === "not_found") return new NotFoundError(message, reason);
   const Kind = byStatus[status] ?? (status >= 400 && status < 500 ? InvalidArgumentError : DlmError);
   const error = new Kind(message, reason);

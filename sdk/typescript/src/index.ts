@@ -19,3 +19,4 @@ export {
   TlsError,
   UnavailableError,
 } from "./errors.js";
+export * as default from "./index.js";

@@ -7,9 +7,12 @@
  */
 
 import { Alarm, jitter, keepRunning, now } from "./clock.js";
-import { type Cluster, parse, pathOf } from "./cluster.js";
-import { holderOf, type Party } from "./queries.js";
-import { ClusterWatch, SILENCE, type Watches } from "./watch.js";
+import type { Cluster } from "./cluster.js";
+import { holderOf, type ListedLock } from "./queries.js";
+import { call, parse, pathOf } from "./send.js";
+import type { Holder } from "./state.js";
+import type { Turns } from "./turns.js";
+import { ClusterWatch, SILENCE } from "./watch.js";
 
 /** The winner of an election: its fencing token, and the value that it published. */
 export interface Leader {
@@ -17,60 +20,39 @@ export interface Leader {
   readonly value: string;
 }
 
-interface LockInfo {
-  holders: Party[];
-}
+/** @internal */
+export type Leaders = AsyncGenerator<Leader | null, void, undefined>;
 
-function leaderOf(lock: LockInfo | undefined): Leader | null {
-  const party = lock?.holders.find(({ mode, revoked, kept }) => mode === "exclusive" && !revoked && !kept);
-  if (!party) return null;
-  const { token, value } = holderOf(party);
-  return { token, value };
+/** @internal */
+export function leaderOf(holders: readonly Holder[]): Leader | null {
+  const holder = holders.find(({ mode, revoked, kept }) => mode === "exclusive" && !revoked && !kept);
+  return holder ? { token: holder.token, value: holder.value } : null;
 }
 
 /** @internal */
-export function same(a: Leader | null, b: Leader | null): boolean {
-  return a?.token === b?.token && a?.value === b?.value;
+export function same(leader: Leader | null, reported: Leader | null | undefined): boolean {
+  return reported !== undefined && leader?.token === reported?.token && leader?.value === reported?.value;
 }
 
 /** @internal */
-export class Observer {
-  readonly #changed = new Alarm();
-  #leader: Leader | null = null;
-
-  constructor(
-    private readonly cluster: Cluster,
-    private readonly watches: Watches,
-    private readonly name: string,
-    private readonly within: number,
-    private readonly signal: AbortSignal,
-  ) {}
-
-  async *states(): AsyncGenerator<Leader | null, void, undefined> {
-    const watcher = { onEvent: (text: string) => this.#onEvent(text), onBreak: this.#changed.ring, signal: this.signal };
-    const watch = new ClusterWatch(this.cluster, this.watches, this.name, watcher);
-    await this.#read(now());
-    for (;;) {
-      const reported = this.#leader;
-      yield reported;
-      for (let confirmed = now(); same(this.#leader, reported); ) {
-        const pause = Math.min(this.within / 3, watch.start() ? SILENCE : 1000) * jitter(0.8, 1);
-        await this.#changed.sleepUntil(now() + pause, this.signal).finally(keepRunning());
-        confirmed = await this.#read(confirmed);
-      }
-    }
-  }
-
-  async #read(confirmed: number): Promise<number> {
-    const hedge = Math.min(this.cluster.hedge(1000), this.within / 10);
-    const call = { path: pathOf("locks", this.name), deadline: confirmed + this.within, hedge, signal: this.signal };
-    const reply = await this.watches.reads.take(() => this.cluster.call<LockInfo>(call), this.signal).finally(keepRunning());
-    this.#leader = leaderOf(reply.body);
-    return reply.sent;
-  }
-
-  #onEvent(text: string): void {
-    const { locks, anew } = parse(text) as { locks: LockInfo[]; anew?: boolean };
-    if ((anew || locks.length > 0) && !same(leaderOf(locks.at(-1)), this.#leader)) this.#changed.ring();
+export async function* observe(cluster: Cluster, turns: Turns, name: string, within: number, signal: AbortSignal): Leaders {
+  const changed = new Alarm();
+  let reported: Leader | null | undefined;
+  const onEvent = (text: string): void => {
+    const { locks, anew } = parse(text) as { locks: ListedLock[]; anew?: boolean };
+    const leader = leaderOf(locks.at(-1)?.holders.map(holderOf) ?? []);
+    if ((anew || locks.length > 0) && !same(leader, reported)) changed.ring();
+  };
+  const watch = new ClusterWatch(cluster, name, { onEvent, onBreak: changed.ring, signal });
+  for (let confirmed = now(); ; ) {
+    const hedge = Math.min(cluster.hedge(), within / 10);
+    const query = { path: pathOf("locks", name), signature: "holders", deadline: confirmed + within, hedge, signal };
+    const { body, sent } = await turns.take(() => call<ListedLock>(cluster, query), signal).finally(keepRunning());
+    const leader = leaderOf(body.holders.map(holderOf));
+    const isNews = !same(leader, reported);
+    if (isNews) yield (reported = leader);
+    confirmed = isNews ? now() : sent; // the reader's time does not count
+    const pause = Math.min(within / 3, watch.start() ? SILENCE : 1000) * jitter(0.8, 1);
+    await changed.sleepUntil(now() + pause, signal).finally(keepRunning());
   }
 }

@@ -1,8 +1,9 @@
 /** Asks a cluster about locks and files. Each answer is linearizable, and needs no session. */
 
 import { keepRunning, now } from "./clock.js";
-import { type Cluster, pathOf, type Query } from "./cluster.js";
-import { Download } from "./download.js";
+import type { Cluster } from "./cluster.js";
+import { download } from "./download.js";
+import { call, pathOf, type Query } from "./send.js";
 import type { Holder, LockState, StoredFile, Waiter } from "./state.js";
 import { Turns } from "./turns.js";
 
@@ -18,13 +19,13 @@ export interface Queries {
 }
 
 /** A holder or a waiter, as the server lists it. */
-export interface Party extends Partial<Omit<Holder, "token" | "ageMs">> {
+interface Party extends Partial<Omit<Holder, "token" | "ageMs">> {
   token: string;
   value_base64?: string;
   age_seconds?: number;
 }
 
-interface ListedLock {
+export interface ListedLock {
   holders: Party[];
   waiters: Party[];
   more?: boolean;
@@ -66,7 +67,8 @@ export class ClusterQueries implements Queries {
   constructor(private readonly cluster: Cluster) {}
 
   async lookup(name: string, signal: AbortSignal): Promise<LockState> {
-    const { holders, waiters, more = false, delay_seconds = 0 } = await this.#ask<ListedLock>({ path: pathOf("locks", name) }, signal);
+    const query = { path: pathOf("locks", name), signature: "holders" };
+    const { holders, waiters, more = false, delay_seconds = 0 } = await this.#ask<ListedLock>(query, signal);
     return withDelay({ holders: holders.map(holderOf), waiters: waiters.map(waiterOf), more }, 1000 * delay_seconds);
   }
 
@@ -86,7 +88,7 @@ export class ClusterQueries implements Queries {
   }
 
   read(file: string, offset: number, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    return new Download(this.cluster, file, offset, signal).pieces();
+    return download(this.cluster, file, offset, signal);
   }
 
   /** The wait for a turn counts as a retry only while no query gets an answer. */
@@ -94,7 +96,7 @@ export class ClusterQueries implements Queries {
     const [{ cluster }, called] = [this, now()];
     const ask = async (): Promise<Body> => {
       const deadline = Math.max(called, this.#answered) + cluster.retryFor;
-      const { body } = await cluster.call<Body>({ ...query, deadline, hedge: cluster.hedge(1000), signal });
+      const { body } = await call<Body>(cluster, { ...query, deadline, signal });
       this.#answered = now();
       return body;
     };

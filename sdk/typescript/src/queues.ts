@@ -1,16 +1,15 @@
 /**
- * Waiting holds by lock. As on the server, a group is in the queue of each of its locks.
+ * Holds or claims by lock, in order. As on the server, a group is in the queue of each of its locks.
  *
- * All queues agree on the order of two holds, so some hold is always the first in all of its own.
- * Each selector and weight counts as a lock here, so that nobody waits behind a caller for other slots.
+ * All queues agree on the order of two items, so some item is always the first in all of its own.
  */
 
-import type { Hold } from "./hold.js";
+const NOBODY: ReadonlySet<never> = new Set();
 
-const NOBODY: ReadonlySet<Hold> = new Set();
+export class Queues<T> {
+  readonly #byLock = new Map<string, Set<T>>(); // none is empty
 
-export class Queues {
-  readonly #byLock = new Map<string, Set<Hold>>(); // none is empty
+  constructor(private readonly locksOf: (item: T) => readonly string[]) {}
 
   isEmpty(): boolean {
     return this.#byLock.size === 0;
@@ -20,44 +19,45 @@ export class Queues {
     return [...this.#byLock.keys()];
   }
 
-  of(name: string): ReadonlySet<Hold> {
+  of(name: string): ReadonlySet<T> {
     return this.#byLock.get(name) ?? NOBODY;
   }
 
-  holds(): Hold[] {
-    return [...this.#byLock].flatMap(([name, queue]) => [...queue].filter((hold) => hold.request.queues[0] === name));
+  all(): T[] {
+    return [...this.#byLock].flatMap(([name, queue]) => [...queue].filter((item) => this.locksOf(item)[0] === name));
   }
 
-  first(name: string): Hold | undefined {
+  first(name: string): T | undefined {
     return this.#byLock.get(name)?.values().next().value;
   }
 
-  isNext(hold: Hold): boolean {
-    return hold.request.queues.every((name) => this.first(name) === hold);
+  /** Reports whether no other item is ahead of it, or would be. */
+  isNext(item: T): boolean {
+    return this.locksOf(item).every((name) => (this.first(name) ?? item) === item);
   }
 
-  append(hold: Hold): void {
-    for (const name of hold.request.queues) this.#byLock.getOrInsertComputed(name, () => new Set()).add(hold);
+  append(item: T): void {
+    for (const name of this.locksOf(item)) this.#byLock.getOrInsertComputed(name, () => new Set()).add(item);
   }
 
-  prepend(front: Queues): void {
+  prepend(front: Queues<T>): void {
     for (const [name, queue] of front.#byLock) this.#byLock.set(name, new Set([...queue, ...this.of(name)]));
   }
 
-  remove(hold: Hold): void {
-    for (const name of hold.request.queues) {
+  remove(item: T): void {
+    for (const name of this.locksOf(item)) {
       const queue = this.#byLock.get(name);
-      queue?.delete(hold);
+      queue?.delete(item);
       if (queue?.size === 0) this.#byLock.delete(name);
     }
   }
 
-  /** Returns a hold's locks, and those that the holds at the front of their queues wait for. */
-  awaitedLocks(hold: Hold): string[] {
-    const holds = new Set([hold]);
-    for (const { request } of holds) {
-      for (const name of request.queues) holds.add(this.first(name) ?? hold);
+  /** Returns an item's locks, and those that the items at the front of their queues wait for. */
+  awaitedLocks(item: T): string[] {
+    const items = new Set([item]);
+    for (const other of items) {
+      for (const name of this.locksOf(other)) items.add(this.first(name) ?? item);
     }
-    return [...holds].flatMap(({ request }) => request.queues);
+    return [...items].flatMap(this.locksOf);
   }
 }

@@ -1,61 +1,23 @@
-/** One address, with its idle connections. */
+/** One address, with its connections. */
 
 import * as dns from "node:dns";
 import * as net from "node:net";
 import * as tls from "node:tls";
 import { domainToASCII } from "node:url";
-import { cancel, now, sleep, timerAt } from "./clock.js";
+import { sleep } from "./clock.js";
 import { Connection, type Exchange } from "./connection.js";
 import { type DlmError, TlsError, UnavailableError } from "./errors.js";
 import type { Address, Settings } from "./settings.js";
 
-const MAX_IDLE = 32; // connections
 const IDLE_TIME = 25_000; // less than the servers and common proxies allow
-const RESERVED_IDLE_TIME = 110_000; // less than the servers allow
+const RESERVED_IDLE_TIME = 110_000; // of the connections that are left for renewals; less than the servers allow
 const FAMILY_TIMEOUT = 1000; // Node's 500 ms for each of a name's addresses can fail on distant hosts
 const LOOKUP_PATIENCE = 200; // if there is an earlier result
 
-/** Idle connections to one server. */
-class Idle {
-  readonly #idle: { connection: Connection; until: number }[] = []; // the oldest first
-  #timer?: NodeJS.Timeout;
-  #closed = false; // until the next request
-
-  constructor(private readonly idleTime: number) {}
-
-  take(): Connection | undefined {
-    this.#closed = false;
-    while (this.#idle.at(-1)?.connection.closed) this.#idle.pop();
-    return this.#idle.pop()?.connection;
-  }
-
-  readonly put = (connection: Connection): void => {
-    if (this.#closed) return connection.close();
-    this.#idle.push({ connection, until: now() + this.idleTime });
-    if (this.#idle.length > MAX_IDLE) this.#idle.shift()?.connection.close();
-    if (!this.#timer) this.#sweep();
-  };
-
-  /** Closes the idle connections, and the busy ones when they become idle. */
-  close(): void {
-    for (const { connection } of this.#idle.splice(0)) connection.close();
-    cancel(this.#timer);
-    [this.#timer, this.#closed] = [undefined, true];
-  }
-
-  readonly #sweep = (): void => {
-    while (this.#idle[0] && this.#idle[0].until <= now()) this.#idle.shift()?.connection.close();
-    this.#timer = this.#idle[0] && timerAt(this.#idle[0].until, this.#sweep);
-  };
-}
-
 export class Server {
-  readonly shared = new Idle(IDLE_TIME);
-  /** For keeping sessions alive. */
-  readonly reserved = new Idle(RESERVED_IDLE_TIME);
   readonly #host: string;
   readonly #headers: string;
-  readonly #origins = new Map<Connection, { socket: net.Socket; context?: tls.SecureContext }>();
+  readonly #connections = new Set<Connection>(); // the oldest idle one is used, so that a surplus closes
   #ips: dns.LookupAddress[] = [];
   #hints?: number; // with which Node looks the name up
   #lookup?: Promise<void>;
@@ -73,41 +35,32 @@ export class Server {
   }
 
   /** Starts a POST, or a GET if there is no body. A repeat's new connection goes to another address of the name. */
-  send(path: string, body: string | undefined, exchange: Exchange, idle: Idle, repeat = false): void {
+  send(path: string, body: string | undefined, exchange: Exchange, reserved = false, repeat = false): void {
     const { token } = exchange;
     let head = `${body === undefined ? "GET" : "POST"} ${path} HTTP/1.1\r\n${this.#headers}`;
     if (body !== undefined) head += `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\n`;
     if (token) head += `Authorization: Bearer ${token}\r\n`;
-    const kept = idle.take();
+    const idleTime = reserved ? RESERVED_IDLE_TIME : IDLE_TIME;
+    const kept = this.#connections.values().find((connection) => connection.isIdle() && connection.idleTime === idleTime);
     exchange.reused = kept !== undefined;
     if (repeat && !kept) this.#turn++;
     try {
-      (kept ?? this.#open(idle)).send(`${head}\r\n${body ?? ""}`, exchange);
+      (kept ?? this.#open(idleTime)).send(`${head}\r\n${body ?? ""}`, exchange);
     } catch (error) {
       exchange.end(error as Error);
     }
   }
 
-  close(): void {
-    this.shared.close();
-    this.reserved.close();
-  }
-
-  dropOldCertificates(current: tls.SecureContext): void {
-    for (const [connection, { context }] of this.#origins) if (context !== current) connection.retire();
-  }
-
-  /** Reports whether it has a host name, and connections to an address of that. */
-  mayHaveMoved(): boolean {
-    return this.#ips.length > 0 && this.#origins.size > 0;
+  /** Closes some connections as soon as they are idle. */
+  retire(which: (connection: Connection) => boolean): void {
+    for (const connection of this.#connections) if (which(connection)) connection.retire();
   }
 
   async dropOldAddresses(): Promise<void> {
+    if (this.#ips.length === 0 || this.#connections.size === 0) return; // it has no host name, or nothing to drop
     await this.#lookUp().catch(() => {});
-    for (const [connection, { socket }] of this.#origins) {
-      const ip = socket.remoteAddress; // none while it connects
-      if (ip && !this.#ips.some(({ address }) => address === ip)) connection.retire();
-    }
+    const hasMoved = (ip?: string): boolean => ip !== undefined && !this.#ips.some(({ address }) => address === ip);
+    this.retire(({ socket }) => hasMoved(socket.remoteAddress)); // it has none while it connects
   }
 
   /** Leaves the previous result in place while DNS is slow or down. */
@@ -130,12 +83,11 @@ export class Server {
     this.#lookUp().then(answer, answer);
   };
 
-  #open(idle: Idle): Connection {
+  #open(idleTime: number): Connection {
     const context = this.settings.tls?.();
-    const socket = this.#connect(context);
-    const connection = new Connection(socket, idle.put);
-    this.#origins.set(connection, { socket, context });
-    socket.on("close", () => this.#origins.delete(connection));
+    const connection = new Connection(this.#connect(context), idleTime, context);
+    this.#connections.add(connection);
+    connection.socket.on("close", () => this.#connections.delete(connection));
     return connection;
   }
 

@@ -2,17 +2,19 @@
 
 import { Backend } from "./backend.js";
 import { Client } from "./client.js";
-import { testClock } from "./clock.js";
+import { Alarm, testClock } from "./clock.js";
 import { InvalidArgumentError, NotAcquiredError, NotFoundError, UnavailableError } from "./errors.js";
-import { type End, type Grant, type Hold, MOST_SLOTS, type Part, TRUST } from "./hold.js";
+import { type End, type Grant, type Hold, MOST_SLOTS } from "./hold.js";
 import { type Devices, devicesOf, Inventory } from "./inventory.js";
-import { type Leader, same } from "./observer.js";
+import { Limit, TRUST } from "./lease.js";
+import { type Leader, leaderOf, type Leaders, same } from "./observer.js";
 import { type Queries, withAge, withDelay } from "./queries.js";
 import { check, checkName, MOST_POOL_SLOTS } from "./request.js";
 import { PAUSE } from "./share.js";
 import { matches, parseSelector, type Term } from "./slots.js";
 import type { Holder, LockState, StoredFile, Waiter } from "./state.js";
 import type { Watch, Watcher } from "./watch.js";
+import type { Write } from "./writer.js";
 
 /** The slots from `first` up to, but without, `end`. */
 type Span = [first: number, end: number];
@@ -76,14 +78,18 @@ class Claim implements Grant {
       pool?.inventory?.mark(hold.request.shared ? slots : pool.numbers(), { dirty: true });
       return { name: lock.name, token, slots, namedSlots };
     });
-    const lease = { ttl: 1000 * (hold.request.ttl ?? DEFAULT_TTL), until: Infinity };
-    hold.grant(this, parts, lease, table.now() + TRUST * hold.limitMs);
-    this.onLimitChange();
+    const { ttl = DEFAULT_TTL, holdLimitMs } = hold.request;
+    hold.grant(this, parts, { ttl: 1000 * ttl, until: Infinity, drift: 1 }, holdLimitMs < Infinity ? this.#limitOf(holdLimitMs) : undefined);
   }
 
-  extend(limitMs: number): Promise<number> {
+  extend(limitMs: number): Promise<Limit> {
     this.table.checkAvailable();
-    return Promise.resolve(this.table.now() + TRUST * limitMs);
+    return Promise.resolve(this.#limitOf(limitMs));
+  }
+
+  #limitOf(ms: number): Limit {
+    const time = this.table.now();
+    return Limit.answered(ms, time, time, [{ limit_ms: ms }]);
   }
 
   onLimitChange(): void {
@@ -95,7 +101,7 @@ class Claim implements Grant {
   /** It sets the rest of the time anew, because fake timers run ahead of the clock. */
   #reachLimit(): void {
     this.hold.lose("it reached its hold limit", "hold_limit");
-    this.hold.setTimer(this.table.now() + (1 - TRUST) * this.hold.limitMs, () => this.expire());
+    this.hold.setTimer(this.table.now() + (1 - TRUST) * this.hold.limit()!.ms, () => this.expire());
     this.onLoss();
   }
 
@@ -108,7 +114,8 @@ class Claim implements Grant {
     this.kept = keep && this.revoked.size === 0;
     if (this.kept) {
       this.hold.setTimer(this.hold.keepUntil(), () => this.expire());
-      this.table.serve(this.locks); // for the observers, and to keep the process running for the waiters
+      for (const lock of this.locks) lock.tellWatchers();
+      this.table.serve(this.locks); // to keep the process running for the waiters
     } else {
       this.#leave(this.revoked.size > 0 || how !== "finished");
     }
@@ -144,20 +151,24 @@ class Claim implements Grant {
     return Object.assign(this.asWaiter(now), { token, value, slots: [...slots], revoked: this.revoked.has(lock), kept: this.kept });
   }
 
-  append({ name }: Part, file: string, data: Buffer): Promise<number> {
+  write({ lock, file, data }: Write): Promise<number> {
     this.table.checkAvailable();
+    return Promise.resolve(data ? this.#append(lock, file, data) : this.#delete(lock, file));
+  }
+
+  #append(name: string, file: string, data: Buffer): number {
     const { appendBytes } = this.table;
     check(data.length <= appendBytes, `the append has ${data.length} bytes, but the fake's appendBytes is ${appendBytes}`);
     const { lock, content } = this.table.files.get(file) ?? { lock: name, content: Buffer.alloc(0) };
     this.#checkWriter(name, file, lock);
     this.table.files.set(file, { lock, content: Buffer.concat([content, data]) });
-    return Promise.resolve(content.length);
+    return content.length;
   }
 
-  delete({ name }: Part, file: string): Promise<unknown> {
-    this.table.checkAvailable();
+  #delete(name: string, file: string): number {
     this.#checkWriter(name, file, this.table.file(file).lock);
-    return Promise.resolve(this.table.files.delete(file));
+    this.table.files.delete(file);
+    return 0;
   }
 
   #checkWriter(name: string, file: string, guard: string): void {
@@ -379,11 +390,6 @@ class Lock {
   current(): Holder[] {
     return this.holders.map((claim) => claim.asHolderOf(this)).filter(({ revoked, kept }) => !revoked && !kept);
   }
-
-  leader(): Leader | null {
-    const holder = this.current().find(({ mode }) => mode === "exclusive");
-    return holder ? { token: holder.token, value: holder.value } : null;
-  }
 }
 
 interface File {
@@ -394,7 +400,6 @@ interface File {
 
 class Table {
   readonly files = new Map<string, File>();
-  readonly observers = new Set<() => void>();
   readonly #locks = new Map<string, Lock>();
   readonly now = testClock();
   lastToken = 0n;
@@ -409,7 +414,7 @@ class Table {
   beginOutage(): void {
     this.available = false;
     for (const lock of this.#locks.values()) for (const { hold } of [...lock.waiters]) hold.fail(outage());
-    this.serve([]); // for the observers
+    for (const lock of this.#locks.values()) for (const watcher of lock.watchers) watcher.onBreak();
   }
 
   holders(): Claim[] {
@@ -437,12 +442,18 @@ class Table {
       }
       lock.keepRunningForWaiters();
     }
-    for (const observer of this.observers) observer();
   }
 }
 
-class FakeQueries implements Queries {
-  constructor(private readonly table: Table) {}
+class FakeBackend extends Backend implements Queries {
+  readonly queries = this;
+
+  constructor(
+    private readonly table: Table,
+    private readonly label: string,
+  ) {
+    super();
+  }
 
   lookup(name: string): Promise<LockState> {
     if (!this.table.available) return Promise.reject(outage());
@@ -473,26 +484,9 @@ class FakeQueries implements Queries {
       yield Buffer.from(content.subarray(start, start + PIECE));
     }
   }
-}
-
-class FakeBackend extends Backend {
-  readonly queries: Queries;
-
-  constructor(
-    private readonly table: Table,
-    private readonly label: string,
-  ) {
-    super();
-    this.queries = new FakeQueries(table);
-  }
 
   override now(): number {
     return this.table.now();
-  }
-
-  /** A release always ends at once, and a test environment may have no real timers. */
-  override limitWait(onEnd: () => void): () => void {
-    return onEnd;
   }
 
   watch(name: string, watcher: Watcher): Watch {
@@ -502,13 +496,13 @@ class FakeBackend extends Backend {
   }
 
   /** Fake timers control it. A test may wait for the end of a pause, but a worker at rest keeps no process running. */
-  after(delay: number, action: () => void): () => void {
+  override after(delay: number, action: () => void): () => void {
     const timer = setTimeout(action, Math.ceil(delay));
     if (Math.round(delay) > PAUSE) timer.unref?.();
     return () => clearTimeout(timer);
   }
 
-  keepRunning(): () => void {
+  override keepRunning(): () => void {
     return () => {};
   }
 
@@ -518,21 +512,13 @@ class FakeBackend extends Backend {
     else if (!hold.ended) new Claim(this.table, hold, this.label).acquire();
   }
 
-  async *observe(name: string, _: number, signal: AbortSignal): AsyncGenerator<Leader | null, void, undefined> {
-    let wake = (): void => {};
-    const changed = (): void => wake();
-    this.table.observers.add(changed);
-    signal.addEventListener("abort", changed);
-    try {
-      for (let reported: Leader | null | undefined; ; ) {
-        signal.throwIfAborted();
-        this.table.checkAvailable();
-        const leader = this.table.lock(name).leader();
-        if (reported === undefined || !same(leader, reported)) yield (reported = leader);
-        else await new Promise<void>((resolve) => (wake = resolve));
-      }
-    } finally {
-      this.table.observers.delete(changed);
+  async *observe(name: string, _: number, signal: AbortSignal): Leaders {
+    const changed = new Alarm();
+    this.watch(name, { onEvent: changed.ring, onBreak: changed.ring, signal }).start();
+    for (let reported: Leader | null | undefined; ; await changed.sleepUntil(Infinity, signal)) {
+      this.table.checkAvailable();
+      const leader = leaderOf(this.table.lock(name).current());
+      if (!same(leader, reported)) yield (reported = leader);
     }
   }
 }
@@ -693,3 +679,4 @@ export class Fake {
     return [...holders];
   }
 }
+export * as default from "./testing.js";

@@ -15,8 +15,8 @@ const MOST_JOINED = 256 << 10; // bytes: with its encoding, less than a batch ma
 const REFUSED_FOR_SIZE = ["limit", "invalid", "bad_response"];
 
 export interface Write {
-  /** The index of the lock among those of the hold. */
-  readonly part: number;
+  readonly lock: string;
+  readonly token: bigint;
   readonly file: string;
   /** Without it, the file is deleted. */
   readonly data?: Buffer;
@@ -76,7 +76,7 @@ export class Writer {
     if (!first.data) return writes;
     for (let size = first.data.length; writes.length < this.#mostWrites; ) {
       const next = this.#queue[this.#done + writes.length];
-      if (!next?.data || next.file !== first.file || next.part !== first.part) break;
+      if (!next?.data || next.file !== first.file || next.lock !== first.lock) break;
       size += next.data.length;
       if (size > MOST_JOINED) break;
       writes.push(next);

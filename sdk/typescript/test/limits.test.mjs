@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "dlm-client";
 import { now } from "../dist/clock.js";
-import { Cluster } from "../dist/cluster.js";
+import { Sending } from "../dist/send.js";
 import { Session } from "../dist/session.js";
 import { eventually, proxyTo, realServer } from "./harness.mjs";
 
@@ -14,9 +14,9 @@ const server = await realServer();
 async function setUp(t, status) {
   const seen = { listings: 0, ended: 0, warnings: 0 };
   t.mock.method(process, "emitWarning", (message) => (seen.warnings += message.includes("/v1/sessions/holds")));
-  const { call } = Cluster.prototype;
-  t.mock.method(Cluster.prototype, "call", function (query) {
-    return call.call(this, query).finally(() => (seen.ended += query.path === "/v1/sessions/holds"));
+  const { run } = Sending.prototype;
+  t.mock.method(Sending.prototype, "run", function () {
+    return run.call(this).finally(() => (seen.ended += this.query.path === "/v1/sessions/holds"));
   });
   t.after(() => lock.release().catch(() => {}).then(() => client.close())); // before the proxy closes
   const servers = await proxyTo(t, server, ({ path, body, forward }) => {

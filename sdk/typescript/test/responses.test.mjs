@@ -66,21 +66,20 @@ class Draw {
   }
 }
 
-/** Plays the socket and the pool of one connection. */
+/** Plays the socket of one connection. */
 class Peer extends EventEmitter {
-  idle = false;
   unref = () => this;
   setNoDelay = () => this;
-  write = () => (this.idle = false);
-  destroy = () => (this.idle = false);
-  connection = new Connection(this, () => (this.idle = true));
+  write = () => {};
+  destroy = () => (this.destroyed = true);
+  connection = new Connection(this, 600_000);
 
   /** Returns the status and the body that the client has read, or "error". */
   respond(pieces, { hangUp = true } = {}) {
     let ends = 0;
-    const exchange = new Exchange(() => ends++);
+    const exchange = new Exchange({ ring: () => ends++ });
     this.connection.send("", exchange);
-    for (const piece of pieces) if (!this.connection.closed) this.emit("data", piece);
+    for (const piece of pieces) if (!this.destroyed) this.emit("data", piece);
     if (hangUp) {
       this.emit("end");
       this.emit("close");
@@ -106,8 +105,8 @@ test("valid responses are read in any pieces", () => {
   let peer = new Peer();
   forDrawnResponses((draw, sent) => {
     assert.deepEqual(peer.respond(draw.pieces(sent.data), { hangUp: !sent.delimited }), sent.read);
-    assert.equal(peer.idle, sent.reusable);
-    if (!peer.idle) peer = new Peer();
+    assert.equal(peer.connection.isIdle(), sent.reusable);
+    if (!peer.connection.isIdle()) peer = new Peer();
   });
 });
 
@@ -124,7 +123,7 @@ test("surplus bytes reach no later request", () => {
     if (!sent.reusable) return;
     const peer = new Peer();
     assert.deepEqual(peer.respond(draw.pieces(sent.data + draw.text()), { hangUp: false }), sent.read);
-    assert.ok(peer.connection.closed);
+    assert.ok(peer.destroyed);
   });
 });
 

@@ -1,6 +1,6 @@
 // Does what ../holder does, with the TypeScript library.
 import { text } from "node:stream/consumers";
-import { Client } from "../../../sdk/typescript/dist/index.mjs";
+import { Client } from "../../../sdk/typescript/dist/index.js";
 
 const name = process.env.LOCK;
 const client = new Client();
