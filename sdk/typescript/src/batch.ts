@@ -34,17 +34,17 @@ export interface Opened {
 
 export interface Loss {
   lock: string;
-  token: string;
+  token: number | string;
   reason: string;
   why?: string;
 }
 
 /** The result of one request. Each kind has only some of the fields. */
 export interface Result extends Failure, Stated {
-  token?: string;
+  token?: number | string;
   slots?: number[];
   named_slots?: Slot[];
-  also?: { lock: string; token: string; slots?: number[] }[];
+  also?: { lock: string; token: number | string; slots?: number[] }[];
   held_ms?: number;
   may_idle?: boolean;
   stamp_ms?: number;
@@ -62,7 +62,7 @@ interface Answered {
 interface Polled {
   ended: boolean;
   position: number;
-  results: { session: string; sequence: string; result: Result }[];
+  results: { session: string; sequence: number; result: Result }[];
 }
 
 /** The numbered requests of one session. */

@@ -203,17 +203,12 @@ export class Client {
     return this.close();
   }
 
-  /** Returns a signal that follows the caller's and the client's close, and a function to call at the end. */
-  #begin(given: AbortSignal | undefined): [AbortSignal, () => void] {
+  /** Returns a signal that follows the caller's, the client's close and a controller, and a function to call at the end. */
+  #begin(given: AbortSignal | undefined, query = new AbortController()): [AbortSignal, () => void] {
     given?.throwIfAborted();
-    const query = new AbortController();
     const onClose = (): void => query.abort(closedError());
     this.#backend.onClose.add(onClose);
-    const end = (): void => {
-      this.#backend.onClose.delete(onClose);
-      query.abort(ENDED);
-    };
-    return [given ? AbortSignal.any([given, query.signal]) : query.signal, end];
+    return [given ? AbortSignal.any([given, query.signal]) : query.signal, () => this.#backend.onClose.delete(onClose)];
   }
 
   async #ask<T>({ signal: given }: QueryOptions, ask: (signal: AbortSignal) => Promise<T>): Promise<T> {
@@ -225,7 +220,8 @@ export class Client {
     { signal: given }: QueryOptions,
     open: (signal: AbortSignal) => AsyncIterable<T> | Iterable<T>,
   ): AsyncGenerator<T, void, undefined> {
-    const [signal, end] = this.#begin(given);
+    const stream = new AbortController();
+    const [signal, end] = this.#begin(given, stream);
     try {
       for await (const item of open(signal)) {
         yield item;
@@ -233,6 +229,7 @@ export class Client {
       }
     } finally {
       end();
+      stream.abort(ENDED); // that closes its connections
     }
   }
 

@@ -20,7 +20,7 @@ export interface Queries {
 
 /** A holder or a waiter, as the server lists it. */
 interface Party extends Partial<Omit<Holder, "token" | "ageMs">> {
-  token: string;
+  token: number | string;
   value_base64?: string;
   age_seconds?: number;
 }

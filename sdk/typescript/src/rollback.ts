@@ -11,7 +11,7 @@ import { warn } from "./warnings.js";
 const FORGOTTEN = ["the cluster no longer has the hold", "stale_token"] as const;
 
 interface Listed extends Stated {
-  token: string;
+  token: number | string;
 }
 
 /** Such a leader lacks the newest holds. */
@@ -32,7 +32,7 @@ async function isKnown({ window, name, parts }: Claim): Promise<boolean> {
   // It could still read the lock if its session had it.
   if (expired && credential === window.token && credential === cluster.tokens.newest()) return false;
   const { current, holders } = answer.checked().body;
-  return current || holders.some((holder) => holder.token === token);
+  return current || holders.some((holder) => String(holder.token) === token);
 }
 
 /** Asks for the deadlines of hold limits that an extension may have changed, or the leader may have forgotten. */
@@ -72,8 +72,8 @@ async function listHolds(window: Window, deadline: number, signal: AbortSignal):
       signal,
       refusable: true,
     });
-    for (const hold of body.holds) holds.set(hold.token, hold);
+    for (const hold of body.holds) holds.set(String(hold.token), hold);
     if (!body.more) return holds;
-    after = body.holds.at(-1)!.token;
+    after = String(body.holds.at(-1)!.token);
   }
 }

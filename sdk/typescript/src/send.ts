@@ -16,6 +16,7 @@ import type { Choice } from "./tokens.js";
 export const BATCH = "/v1/batch";
 export const SLOW_LINK = 100; // bytes per millisecond
 export const LARGE = 16 << 10; // bytes from which the size of a request matters
+const LARGE_TOKEN = /("token":\s*)(\d{17,}|9\d{15})/g; // quotes inside JSON text are escaped, so only keys match
 const FEW_COPIES = 3; // with fewer addresses than that, one may get several copies
 
 export interface Query {
@@ -62,10 +63,10 @@ export function pathOf(kind: string, name: string, action?: string): string {
   return `/v1/${kind}/${encodeURIComponent(name)}${action ? `/${action}` : ""}`;
 }
 
-/** Parses an object, with 64-bit numbers as strings. Quotes inside JSON text are escaped, so only keys match. */
+/** Parses an object. A token that a number may not hold exactly becomes a string. */
 export function parse(text: string): object | undefined {
   try {
-    const value: unknown = JSON.parse(text.replace(/("(?:token|sequence)":\s*)(\d+)/g, '$1"$2"'));
+    const value: unknown = JSON.parse(text.search(LARGE_TOKEN) < 0 ? text : text.replace(LARGE_TOKEN, '$1"$2"'));
     return typeof value === "object" && value ? value : undefined;
   } catch {
     return undefined;

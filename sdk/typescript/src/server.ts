@@ -41,7 +41,7 @@ export class Server {
     if (body !== undefined) head += `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\n`;
     if (token) head += `Authorization: Bearer ${token}\r\n`;
     const idleTime = reserved ? RESERVED_IDLE_TIME : IDLE_TIME;
-    const kept = this.#connections.values().find((connection) => connection.isIdle() && connection.idleTime === idleTime);
+    const kept = [...this.#connections].find((connection) => connection.isIdle() && connection.idleTime === idleTime);
     exchange.reused = kept !== undefined;
     if (repeat && !kept) this.#turn++;
     try {
