@@ -42,6 +42,24 @@ func TestLongestListsAreAccepted(t *testing.T) {
 	}
 }
 
+func TestUnmeasuredBodiesAreWithinEveryLimit(t *testing.T) {
+	for _, limit := range append([]listLimit{otherList, anObject}, listLimits...) {
+		if fewValues > limit.most || fewValues*copies*limit.bytes > budget.SmallLists+batchLists {
+			t.Errorf("%d values are too many for %+v", fewValues, limit)
+		}
+	}
+	for _, text := range []string{
+		`{"also":[` + strings.Repeat("0,", fewValues) + "0]}",
+		strings.Repeat("[", fewValues+1),
+		strings.Repeat(`{"":`, fewValues+1),
+		`{"` + strings.Repeat("a", maxFieldName+1) + `":0}`,
+	} {
+		if _, err := measureLists([]byte(text)); err == nil {
+			t.Errorf("%.20q passes", text)
+		}
+	}
+}
+
 // The count stops at a syntax error, so nothing that decode accepts may be one.
 func TestWhateverIsDecodedIsMeasured(t *testing.T) {
 	list := `"requests":[` + strings.Repeat("{},", maxBatch) + "{}]}"

@@ -46,17 +46,33 @@ const (
 	maxDepth = 16
 	// maxFieldName is more than any valid name has. The decoder's error would copy a name a dozen times.
 	maxFieldName = 8 << 10
+	// fewValues is within the limit of every array, and so many elements need no reservation.
+	fewValues = 255
 )
 
 // measureLists returns the memory that the arrays in a JSON text will take, or an error if an array
-// or a field's name is too long. It stops at a syntax error, at which decode stops too.
+// or a field's name is too long. It stops at a syntax error, at which decode stops too. A text
+// that is too small to matter counts as 0.
 func measureLists(b []byte) (memory int, err error) {
+	if isTooSmallToMatter(b) {
+		return 0, nil
+	}
 	source := bytes.NewBuffer(withoutBOM(b)) // a Decoder reads a Buffer without copying it
 	m := measurer{Decoder: jsontext.NewDecoder(source, decoding)}
 	if exceeded, ok := errors.AsType[*failure](m.value(&otherList)); ok {
 		return 0, exceeded
 	}
 	return m.memory, nil
+}
+
+// isTooSmallToMatter spares most requests a second pass of the tokenizer. Each element and each field
+// follows a comma or an opening bracket, so the number of those bytes bounds them all, and their depth.
+func isTooSmallToMatter(b []byte) bool {
+	if len(b) > maxFieldName {
+		return false
+	}
+	values := bytes.Count(b, []byte(",")) + bytes.Count(b, []byte("[")) + bytes.Count(b, []byte("{"))
+	return values <= fewValues
 }
 
 // measurer has the totals of the arrays that it has read.
