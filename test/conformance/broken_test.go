@@ -46,7 +46,7 @@ var bugs = []bug{
 `},
 	}},
 	{"python", "repeat-with-new-sequence", eachFault(proxy.Append), exactlyOnce, []edit{
-		{"_cluster.py", "        first_failure = ", "        if b'\"append\"' in self._data:\n            raise error\n        first_failure = "},
+		{"_route.py", "        first_failure = ", "        if '\"append\"' in self._body:\n            return self._finish(error)\n        first_failure = "},
 		{"_batch.py", "        call.alone = isinstance(", "        call.sequence, call.on_error = 0, None\n        call.alone = isinstance("},
 	}},
 	{"python", "expired-ignores-the-mark", expiredAndRevoked, result, []edit{
@@ -82,19 +82,19 @@ var bugs = []bug{
 		{"_lock.py", "hold.slots_read = bool(hold.slots)", "pass"},
 	}},
 	{"python", "one-copy-for-an-address", frozenBehindBalancer, noLoss, []edit{
-		{"_cluster.py", "len(servers) < _FEW_COPIES", "False"},
+		{"_route.py", "_FEW_COPIES = 3", "_FEW_COPIES = 0"},
 	}},
 	{"python", "background-still-held", backgroundRelease, safeLeases, []edit{
 		{"_hold.py", "self.token != 0 and not self.ended", "(not self.ended or self.request.release_in_background)"},
 	}},
 	{"python", "background-needs-company", backgroundRelease, noOrphans, []edit{
-		{"_batch.py", "_background.current().check_before_sleep(self._check_delayed)", "pass"},
+		{"_batch.py", "self._delay or self.loop.call_later(RELEASE_DELAY, self._send_delayed)", "None"},
 	}},
 	{"python", "background-never-shares", backgroundShares, result, []edit{
-		{"_batch.py", "channel.move_delayed(self._queue)", "pass"},
+		{"_batch.py", "self._queue.extendleft(reversed(channel.take_delayed()))", "pass"},
 	}},
 	{"python", "background-sent-once", backgroundFaults, noOrphans, []edit{
-		{"_cluster.py", "        first_failure = ", "        if b'\"release\"' in self._data:\n            raise error\n        first_failure = "},
+		{"_route.py", "        first_failure = ", "        if '\"release\"' in self._body:\n            return self._finish(error)\n        first_failure = "},
 		{"_batch.py", "        call.alone = isinstance(", "        call.done = '\"release\"' in call.fields\n        call.on_error = None\n        call.alone = isinstance("},
 	}},
 	{"python", "background-try-fails", backgroundOvertaken, result, []edit{
@@ -113,26 +113,26 @@ var bugs = []bug{
 		{"_claim.py", `elif how != "finished":`, "elif False:"},
 	}},
 	{"asyncio", "never-cancels", cancellation, noOrphans, []edit{
-		{"_claim.py", "elif self._call.done or not self._call.sequence:", "elif True:"},
+		{"_claim.py", "elif self._call and self._call.sequence and not self._call.done:", "elif False:"},
 	}},
 	{"asyncio", "queues-again-after-reset", queueOrder, fairness, []edit{
-		{"_cluster.py", "        first_failure = ", "        if self.path.endswith('poll'):\n            raise error\n        first_failure = "},
+		{"_route.py", "        first_failure = ", "        if self._path.endswith('poll'):\n            return self._finish(error)\n        first_failure = "},
 		{"_batch.py", "# the acquires will tell the waiters why", "\n            [w.screen({'reason': 'already_held'}) for w in list(self.windows)]"},
 	}},
 	{"python", "late-write-stays-awaited", abandonedWrite, ordered, []edit{
 		{"_batch.py", "self.window.unanswered.discard(self.sequence)", "pass"},
 	}},
 	{"python", "limit-misses-a-pause", missedPause, safeLeases, []edit{
-		{"_limits.py", "if sample.sent < self._sent:", "if True:"},
+		{"_limit.py", "if sample.sent >= self.sent:", "if False:"},
 	}},
 	{"python", "limit-misses-a-rollback", forgottenExtend, safeLeases, []edit{
-		{"_limits.py", "limit.leader != leader", "False"},
+		{"_limit.py", "self.leader != leader", "False"},
 	}},
 	{"python", "keeps-old-certificate", newCertificate, noLoss, []edit{
-		{"_http.py", "if tls is not current:", "if False:"},
+		{"_cluster.py", "tls is not self._tls or ", ""},
 	}},
 	{"python", "keeps-old-address", movedName, noLoss, []edit{
-		{"_http.py", "if ip not in self._ips:", "if False:"},
+		{"_cluster.py", " or any(server.moved for server in self.servers)", ""},
 	}},
 	{"python", "reads-any-file", largeFile, oneFile, []edit{
 		{"_reader.py", "(first is None or _identity(reply) == _identity(first))", "True"},

@@ -133,7 +133,13 @@ class OwnWaiters(unittest.TestCase):
     async def queue(self, lock: dlm.aio.Lock) -> asyncio.Task[Any]:
         """Returns a waiter, once its client knows that it is in the server's queue."""
         waiter = asyncio.create_task(lock.take())
-        await asyncio.to_thread(eventually, lambda: any(hold.queued for hold in lock._users.holds.copy()))
+        placers = lock._client._backend()._placers
+
+        def is_queued() -> bool:
+            claims = [claim for placer in list(placers.values()) for claim in list(placer._claims.values())]
+            return any(claim.queued and claim.hold in lock._users.holds for claim in claims)
+
+        await asyncio.to_thread(eventually, is_queued)
         return waiter
 
     @mock.patch.object(_placer, "_MOST_SHARED_WAITERS", 1)

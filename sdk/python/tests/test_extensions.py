@@ -15,7 +15,7 @@ TTL = 3600
 extend = Claim.extend
 
 
-async def extend_unanswered(claim: Claim, hold_limit: float) -> float:
+async def extend_unanswered(claim: Claim, hold_limit: float) -> None:
     await extend(claim, hold_limit)
     raise dlm.Unavailable("the answer was lost", "unavailable")
 

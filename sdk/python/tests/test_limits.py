@@ -26,12 +26,9 @@ class InDoubt(unittest.TestCase):
         self.status, self.listings = 403, 0
         relay.status_for = self.refuse_listing
 
-        async def unanswered(claim: Claim, _: float) -> float:
-            claim._limits.doubt(claim.hold)
-            raise dlm.Unavailable("the request was lost", "unavailable")
-
+        unanswered = dlm.Unavailable("the request was lost", "unavailable")
         self.began = _clock.now()
-        with mock.patch.object(Claim, "extend", unanswered):
+        with mock.patch.object(Claim, "extend", side_effect=unanswered):
             self.assertRaises(dlm.Unavailable, self.lock.extend, 1000)
         self.extended = _clock.now()
         self.addCleanup(self.hold.end)

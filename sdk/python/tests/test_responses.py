@@ -64,7 +64,7 @@ class Peer:
 
     def __init__(self) -> None:
         stand_in: Any = self
-        self.connection = _http.Connection(stand_in)
+        self.connection = _http.Connection()
         self.connection.connection_made(stand_in)
         self.idle = False
 
@@ -80,7 +80,8 @@ class Peer:
     def respond(self, pieces: list[bytes], hang_up: bool = True) -> tuple[int, bytes] | None:
         """Returns the status and the body that the client has read, or None for an error."""
         ended: list[_http.Exchange] = []
-        self.connection.send(b"", _http.Exchange(ended.append))
+        stand_in: Any = self
+        self.connection.send(b"", _http.Exchange(ended.append), stand_in)
         for piece in pieces:
             if not self.connection.closed:
                 self.connection.get_buffer(-1)[: len(piece)] = piece
@@ -89,7 +90,7 @@ class Peer:
             self.connection.eof_received()
             self.connection.connection_lost(None)
         assert len(ended) == 1, f"the exchange has ended {len(ended)} times: {pieces!r:.1000}"
-        return None if ended[0].error else (ended[0].status, bytes(ended[0].body))
+        return None if ended[0].error else (ended[0].status, bytes(ended[0].content))
 
 
 def cases() -> Iterator[tuple[random.Random, Response]]:

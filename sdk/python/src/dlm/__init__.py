@@ -1,6 +1,5 @@
 """Client for dlm, a distributed lock manager. `dlm.Client` blocks; `dlm.aio.Client` is for asyncio."""
 
-from . import aio, testing
 from ._blocking import Client, Hold, Lock
 from ._errors import (
     AccessDenied,
@@ -18,6 +17,7 @@ from ._errors import (
 from ._observer import Leader
 from ._records import FileInfo, LockInfo, Party
 from ._slots import Slot
+lazy from . import aio, testing
 
 __all__ = [
     "AccessDenied",

@@ -4,7 +4,7 @@ Python passes nothing from `__enter__` to `__exit__`. But a `with` statement or 
 `__exit__` just before it calls `__enter__`, and keeps the result until the block ends. So each lookup
 returns a function with a new Block, and the following `__enter__` puts its hold there.
 
-They look in the class. A program that calls `lock.__exit__` itself finds a plain method in the object.
+A program that writes `lock.__exit__` itself gets a plain method.
 """
 
 import functools
@@ -12,13 +12,14 @@ import opcode
 import sys
 import weakref
 from collections.abc import Callable
-from types import FrameType
+from types import MethodType
 
 from . import _native
 from ._hold import Hold
 from ._statement import Statement
 
 _LOAD_SPECIAL = opcode.opmap.get("LOAD_SPECIAL")  # how a `with` statement looks up its two methods
+_LOAD_ATTR = opcode.opmap.get("LOAD_ATTR")
 
 _latest = _native.thread_local()
 
@@ -33,24 +34,25 @@ class Block:
 
 class ExitMethod[R]:
     def __init__(self, function_for: Callable[[Block], Callable[..., R]]) -> None:
-        self._function_for = function_for
+        self._function_for, self._plain = function_for, function_for(Block())
 
     def __get__(self, lock: object, _: object = None) -> Callable[..., R]:
+        caller = sys._getframe().f_back
+        instruction = caller and caller.f_code.co_code[caller.f_lasti]
+        if lock is not None and instruction == _LOAD_ATTR:
+            return MethodType(self._plain, lock)
         block = Block()
         method, _latest.block = self._function_for(block), weakref.ref(block)
-        if lock is not None:
-            block.lock = lock
-            # Not a real bound method: the interpreter may take that apart, and free it, before it calls it.
-            method = functools.partial(method, lock)
-            if _is_entering_statement(sys._getframe().f_back):
-                vars(method)["marker"] = marker = Statement()
-                block.statement = weakref.ref(marker)
+        if lock is None:
+            return method
+        block.lock = lock
+        # Not a real bound method: the interpreter may take that apart, and free it, before it calls it.
+        method = functools.partial(method, lock)
+        # An ExitStack makes the same lookup, but a program may drop it and keep the lock, as with `pop_all`.
+        if instruction == _LOAD_SPECIAL:
+            vars(method)["marker"] = marker = Statement()
+            block.statement = weakref.ref(marker)
         return method
-
-
-def _is_entering_statement(frame: FrameType | None) -> bool:
-    """An ExitStack makes the same lookup, but a program may drop it and keep the lock, as with `pop_all`."""
-    return frame is not None and frame.f_code.co_code[frame.f_lasti] == _LOAD_SPECIAL
 
 
 def take_block(lock: object) -> Block:

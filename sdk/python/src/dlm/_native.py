@@ -1,7 +1,6 @@
 """The operating system's threads, locks and polling, also where gevent or eventlet has patched them."""
 
 import asyncio
-import contextlib
 import importlib
 import math
 import selectors
@@ -39,32 +38,23 @@ allocate_lock: Callable[[], Any] = _original("_thread", "allocate_lock")
 thread_local: Callable[[], Any] = _original("_thread", "_local")
 
 
-def _sleep_time(timeout: float | None, longest: float) -> float | None:
-    if timeout is None:
-        return longest if longest < math.inf else None
-    return min(timeout, longest, TICK)
-
-
 if sys.platform == "win32":
 
     class Selector(selectors.SelectSelector):
         loop_has_work = False
 
-        def __init__(self, before_poll: Callable[[], float]) -> None:
+        def __init__(self, before_poll: Callable[[], None]) -> None:
             super().__init__()
             self._before_poll = before_poll
 
         def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
             self.loop_has_work = False
-            longest = self._before_poll()
-            return super().select(0 if self.loop_has_work else _sleep_time(timeout, longest))
+            self._before_poll()
+            return super().select(0 if self.loop_has_work else timeout and min(timeout, TICK))
 
 else:
     _new_poll = _original("select", "poll")
-    _select = _original("select", "select")
     _POLLIN, _POLLOUT = 1, 4
-    _POLL_RESOLUTION = 0.001
-    _FD_SETSIZE = 1024  # select takes only descriptors below it
 
     class Selector(selectors.BaseSelector):
         """Uses poll, because a forked child would share an epoll set, and change it.
@@ -79,8 +69,7 @@ else:
         _MOST_SKIPS = 8
         loop_has_work = False  # whether it has got a callback or a timer during `select`
 
-        def __init__(self, before_poll: Callable[[], float]) -> None:
-            """`before_poll` returns how long the selector may sleep at most."""
+        def __init__(self, before_poll: Callable[[], None]) -> None:
             self._poll, self._skips, self._before_poll = _new_poll(), 0, before_poll
             self._keys: dict[Any, selectors.SelectorKey] = {}
 
@@ -99,44 +88,24 @@ else:
                 self._skips += 1
                 return []
             self._skips, self.loop_has_work = 0, False
-            end = None if timeout is None else _clock.now() + timeout
+            end = math.inf if timeout is None else _clock.now() + min(timeout, TICK)
+            ready: list[tuple[selectors.SelectorKey, int]] = []
             while True:
-                longest = self._before_poll()
-                events = self._wait(0 if self.loop_has_work else _sleep_time(timeout, longest))
-                ready = self._handle(events)
-                if ready or self.loop_has_work or not events:
+                self._before_poll()
+                left = 0 if self.loop_has_work else max(0, end - _clock.now())
+                for fd, happened in self._poll.poll(None if left == math.inf else 1000 * left):
+                    key = self._keys.get(fd)
+                    if key is None:  # an earlier handler has closed it
+                        continue
+                    if happened == _POLLIN and key.events == selectors.EVENT_READ:
+                        key.data[0]._run()  # the loop's handle for the reader
+                        continue
+                    # An error counts as both, so that the transport sees it.
+                    reads = selectors.EVENT_READ if happened & ~_POLLOUT else 0
+                    writes = selectors.EVENT_WRITE if happened & ~_POLLIN else 0
+                    ready.append((key, (reads | writes) & key.events))
+                if ready or self.loop_has_work or not left:
                     return ready
-                if end is not None:
-                    timeout = end - _clock.now()
-                    if timeout <= 0:
-                        return []
-
-        def _handle(self, events: list[tuple[int, int]]) -> list[tuple[selectors.SelectorKey, int]]:
-            """Returns the events that are left to the loop."""
-            ready = []
-            for fd, happened in events:
-                key = self._keys.get(fd)
-                if key is None:  # an earlier handler has closed it
-                    continue
-                if happened == _POLLIN and key.events == selectors.EVENT_READ:
-                    key.data[0]._run()  # the loop's handle for the reader
-                    continue
-                # An error counts as both, so that the transport sees it.
-                reads = selectors.EVENT_READ if happened & ~_POLLOUT else 0
-                writes = selectors.EVENT_WRITE if happened & ~_POLLIN else 0
-                ready.append((key, (reads | writes) & key.events))
-            return ready
-
-        def _wait(self, timeout: float | None) -> list[tuple[int, int]]:
-            """Uses select for less than a millisecond, because poll would round that up."""
-            if timeout and timeout < _POLL_RESOLUTION and max(self._keys) < _FD_SETSIZE:
-                readers = [fd for fd, key in self._keys.items() if key.events & selectors.EVENT_READ]
-                writers = [fd for fd, key in self._keys.items() if key.events & selectors.EVENT_WRITE]
-                with contextlib.suppress(OSError):  # poll reports a closed descriptor as an event
-                    readable, writable, _ = _select(readers, writers, (), timeout)
-                    return [(fd, _POLLIN) for fd in readable] + [(fd, _POLLOUT) for fd in writable]
-            events: list[tuple[int, int]] = self._poll.poll(timeout and timeout * 1000)
-            return events
 
         def get_map(self) -> Mapping[Any, selectors.SelectorKey]:
             return self._keys

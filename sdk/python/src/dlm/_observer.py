@@ -13,8 +13,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from . import _clock
-from ._cluster import Cluster, jitter, path_of
+from ._cluster import Cluster, path_of
 from ._records import party_of
+from ._route import Route, jitter
 from ._watch import SILENCE, ClusterWatch, Watches
 
 
@@ -62,8 +63,10 @@ class Observer:
         deadline = min(confirmed, _clock.now()) + self._within
         async with self._watches.reading:
             hedge = min(self._cluster.hedge(1.0), self._within / 10)
-            reply = await self._cluster.call(path_of("locks", self._name), None, deadline, hedge=hedge)
-        self._leader = _leader_of(reply.body)
+            reply = await Route(self._cluster).call(
+                path_of("locks", self._name), None, hedge, deadline=deadline
+            )
+        self._leader = _leader_of(reply.checked().body)
         return reply.sent
 
     def _on_event(self, text: bytes) -> None:

@@ -14,12 +14,12 @@ from collections.abc import Callable, Iterable
 
 from . import _background, _clock
 from ._claim import Claim, State
-from ._cluster import Route
 from ._errors import Error, LimitExceeded, NotAcquired, Unavailable
 from ._hold import Hold
 from ._opener import Opener
 from ._queues import Queues
 from ._request import lock_of_queue
+from ._route import Route
 from ._session import Session
 
 _MOST_EXCLUSIVE_WAITERS = 8  # of one lock, in the server's queue
@@ -39,17 +39,20 @@ class SessionPlacer:
         self._asking = Queues()  # the holds that have a claim and no grant
         self._claims: dict[Hold, Claim] = {}  # of those
         self._opening: asyncio.Task[None] | None = None
-        self._route = Route(lasting=True, reserved=True)  # leaves a connection for the renewals
+        # Opening a session leaves a connection for its renewals.
+        self._route = Route(
+            opener.cluster, tokens=opener.cluster.tokens.for_opens, lasting=True, reserved=True
+        )
         self._full: Error | None = None  # why no session can be added
         self._full_until = -math.inf
         self._timer: asyncio.TimerHandle | None = None
 
     def add(self, hold: Hold) -> None:
         hold.await_grant(self._withdraw)
-        self._backlog.append(hold)
         if hold.give_up < math.inf:
             hold.set_timer(hold.give_up, lambda: self._time_out(hold))
-        self._place(hold.queues)
+        if not self._send(hold):
+            self._backlog.append(hold)
 
     def _withdraw(self, hold: Hold) -> None:
         if claim := self._take_claim(hold):
@@ -81,15 +84,15 @@ class SessionPlacer:
                 continue
             tried = hold
             if self._send(hold):
+                self._leave_backlog(hold)
                 pending += hold.queues
 
     def _send(self, hold: Hold) -> bool:
-        """Takes the first hold of a lock out of the backlog, or reports that it has to stay."""
-        if not self._may_ask(hold) or (hold.request.also and not self._backlog.is_next(hold)):
+        """Gives a hold a claim, or reports that it has to wait in the backlog."""
+        if (self._backlog.by_lock and not self._backlog.is_next(hold)) or not self._may_ask(hold):
             return False
         for session in self._sessions:
             if claim := session.claim(hold):
-                self._leave_backlog(hold)
                 self._asking.append(hold)
                 self._claims[hold] = claim
                 return True
@@ -105,9 +108,15 @@ class SessionPlacer:
     def _may_ask(self, hold: Hold) -> bool:
         if hold.behind and hold.is_behind():
             return False
-        if hold.request.shared:
-            return all(len(self._asking.of(name)) < _MOST_SHARED_WAITERS for name in hold.queues)
-        return all(len(self._impassable(name)) < _MOST_EXCLUSIVE_WAITERS for name in hold.queues)
+        for name in hold.queues:
+            if name in self._asking.by_lock and self._is_crowded(name, hold.request.shared):
+                return False
+        return True
+
+    def _is_crowded(self, name: str, shared: bool) -> bool:
+        if shared:
+            return len(self._asking.of(name)) >= _MOST_SHARED_WAITERS
+        return len(self._impassable(name)) >= _MOST_EXCLUSIVE_WAITERS
 
     def _impassable(self, name: str) -> list[Hold]:
         """Leaves out the waiters for slots. In a pool, those may be disabled, and then others may pass."""
@@ -141,16 +150,19 @@ class SessionPlacer:
         try:
             if sum(not session.retired for session in self._sessions) >= _MOST_SESSIONS:
                 raise LimitExceeded(f"this client's {_MOST_SESSIONS} sessions are full of waiters", "limit")
-            opened = await self._opener.open(self._ttl, _clock.now() + self._retry_for, self._route)
-            self._sessions.append(Session(self, self._opener.channel_to(opened.cluster), opened))
-            self._full = None
+            idle = next((one for one in self._sessions if one.window.idle and not one.retired), None)
+            if not idle or not await idle.resume():
+                opened = await self._opener.open(self._ttl, _clock.now() + self._retry_for, self._route)
+                self._sessions.append(Session(self, self._opener, opened))
+            self._full, self._opening = None, None
+            self._place(self._backlog.by_lock)  # before the session could count as unused
         except Error as e:
             self._route.failures.clear()
             if isinstance(e, LimitExceeded) and self._sessions:
                 self._full, self._full_until = e, _clock.now() + _FULL_PAUSE
             else:
                 self._refuse_starved(e)
-        self._opening = None
+            self._opening = None
         self.maintain_at(_clock.now())
 
     def _refuse_starved(self, error: Error) -> None:

@@ -24,7 +24,8 @@ class Queues:
         return next(iter(self.by_lock.get(name, ())), None)
 
     def is_next(self, hold: Hold) -> bool:
-        return all(self.first(name) is hold for name in hold.queues)
+        """Reports whether no other hold is ahead of one, which may also be new."""
+        return all(self.first(name) in (hold, None) for name in hold.queues)
 
     def append(self, hold: Hold) -> None:
         for name in hold.queues:

@@ -1,17 +1,17 @@
 """The requests that need no lock: lookups, checks of tokens, listings and downloads."""
 
 import asyncio
-import contextlib
 import math
 import urllib.parse
 from collections.abc import AsyncGenerator
 from typing import Any
 
 from . import _clock
-from ._cluster import Body, Cluster, Reply, jitter, path_of
+from ._attempt import Attempt
+from ._cluster import Cluster, path_of
 from ._errors import InvalidArgument, NotFound, ServerTooOld, Unavailable
-from ._http import Exchange
 from ._records import FileInfo, LockInfo, lock_of
+from ._route import Route, jitter
 
 _MOST_QUERIES = 8  # in flight; each has a connection
 _SILENCE = 5.0  # after which a download continues elsewhere, unless the cluster is slow for all
@@ -21,12 +21,17 @@ class Reader:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._room = asyncio.Semaphore(_MOST_QUERIES)
+        self._answered = -math.inf
 
-    async def _call(self, path: str, body: Body = None, **how: Any) -> Reply:
+    async def _call(self, path: str, body: dict[str, Any] | None = None, streams: bool = False) -> Attempt:
         cluster, asked = self._cluster, _clock.now()
         async with self._room:  # waiting behind requests that succeed is no outage
-            deadline = max(asked, cluster.answered) + cluster.retry_for
-            return await cluster.call(path, body, deadline, hedge=cluster.hedge(1.0), **how)
+            deadline = max(asked, self._answered) + cluster.retry_for
+            reply = await Route(cluster, streams=streams).call(
+                path, body, cluster.hedge(1.0), deadline=deadline
+            )
+            self._answered = _clock.now()
+            return reply.checked()
 
     async def lookup(self, name: str) -> LockInfo:
         return lock_of((await self._call(path_of("locks", name))).body)
@@ -45,55 +50,47 @@ class Reader:
 
     async def read(self, file: str, offset: int) -> AsyncGenerator[bytes]:
         """Yields a file up to the end that it had at first. A download that breaks is continued."""
-        first: Reply | None = None
+        first: Attempt | None = None
         end, progressed = math.inf, _clock.now()
         while offset < end:
             reply = await self._download(file, offset, first)
-            first, exchange, began = first or reply, reply.exchange, offset
-            if "content-length" in exchange.headers:
-                end = min(end, offset + int(exchange.headers["content-length"]))
+            first, began = first or reply, offset
+            silence = max(_SILENCE, 4 * self._cluster.hedge(1.0))
+            if "content-length" in reply.headers:
+                end = min(end, offset + int(reply.headers["content-length"]))
             try:
-                while offset < end and (piece := await self._next_piece(exchange)):
+                while offset < end and (piece := await reply.read(silence)):
                     piece = piece[: int(min(len(piece), end - offset))]
                     offset += len(piece)
                     yield piece
                     progressed = _clock.now()
-                whole = exchange.ended and not exchange.error
+                whole = reply.ended and not reply.error
             finally:
-                exchange.abort()
+                reply.abort()
             # If a proxy marks the end only by closing the connection, an empty response has to confirm it.
-            if whole and end == math.inf and (offset == began or "transfer-encoding" in exchange.headers):
+            if whole and end == math.inf and (offset == began or "transfer-encoding" in reply.headers):
                 return
             if offset == began < end:
                 if _clock.now() >= progressed + self._cluster.retry_for:
                     raise Unavailable(f"the download of {file!r} stops at offset {offset}", "unavailable")
                 await asyncio.sleep(jitter(0.1, 0.5))
 
-    async def _download(self, file: str, offset: int, first: Reply | None) -> Reply:
+    async def _download(self, file: str, offset: int, first: Attempt | None) -> Attempt:
         path = f"{path_of('files', file)}?offset={offset}"
         try:
             reply = await self._call(path, streams=True)
         except InvalidArgument as e:
             raise type(e)(f"cannot read {file!r}: {e}", e.reason) from None
-        found = reply.exchange.headers.get("dlm-file-id")
+        found = reply.headers.get("dlm-file-id")
         if found and (first is None or _identity(reply) == _identity(first)):
             return reply
-        reply.exchange.abort()
+        reply.abort()
         if found:
             raise NotFound(f"the file {file!r} was replaced while it was read", "not_found")
         why = f"cannot read {file!r}: the server sends no Dlm-File-Id, so a replaced file would go unnoticed"
         raise ServerTooOld(f"{why}; upgrade all members", "server_too_old")
 
-    async def _next_piece(self, exchange: Exchange) -> bytes:
-        """Returns nothing if the response has ended or fallen silent."""
-        if not exchange.body and not exchange.ended:
-            arrived = asyncio.Event()
-            exchange.on_end = lambda _: arrived.set()
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(arrived.wait(), max(_SILENCE, 4 * self._cluster.hedge(1.0)))
-        return exchange.drain()
 
-
-def _identity(reply: Reply) -> tuple[str, str]:
+def _identity(reply: Attempt) -> tuple[str, str]:
     """A cluster that was restored from a backup uses the same IDs for other files."""
-    return reply.cluster, reply.exchange.headers["dlm-file-id"]
+    return reply.cluster, reply.headers["dlm-file-id"]

@@ -7,7 +7,8 @@ from typing import Protocol
 
 from . import _background, _clock
 from ._attempt import Attempt
-from ._cluster import Cluster, jitter
+from ._cluster import Cluster
+from ._route import jitter
 
 SILENCE = 20.0  # a healthy watch carries a line every 15 s
 _MOST_WATCHES = 8  # each has a connection; further users read every second instead
@@ -68,24 +69,21 @@ class ClusterWatch:
 
     async def _follow(self) -> None:
         """Reads one watch until it ends or falls silent, or the client turns to another server."""
-        server, exchange = self._cluster.preferred, Attempt(lambda _: None)
+        cluster, path = self._cluster, "/v1/watch?lock=" + urllib.parse.quote(self._name, safe="")
+        watch = Attempt(cluster.preferred, path, None, cluster.tokens.for_reads, lambda _: None, streams=True)
         heard, rest = _clock.now(), b""
-
-        def take(piece: bytes) -> None:
-            nonlocal heard, rest
-            heard, (*lines, rest) = _clock.now(), (rest + piece).split(b"\n")
-            for line in lines:
-                if line.startswith(b"data:"):
-                    self.live = True
-                    self._on_event(line[5:])
-
-        exchange.on_piece = take
-        path = "/v1/watch?lock=" + urllib.parse.quote(self._name, safe="")
-        exchange.start(server, path, None, server.shared, self._cluster.tokens.for_reads)
         try:
-            while not exchange.ended and server is self._cluster.preferred:
-                if _clock.now() - heard > SILENCE:
+            while watch.server is cluster.preferred and _clock.now() < heard + SILENCE:
+                if piece := await watch.read(_clock.TICK):
+                    heard, (*lines, rest) = _clock.now(), (rest + piece).split(b"\n")
+                    self._deliver(lines)
+                elif watch.ended:
                     return
-                await asyncio.sleep(0.5)
         finally:
-            exchange.abort()
+            watch.abort()
+
+    def _deliver(self, lines: list[bytes]) -> None:
+        for line in lines:
+            if line.startswith(b"data:"):
+                self.live = True
+                self._on_event(line[5:])

@@ -107,7 +107,7 @@ class Worker:
         check_range("partitions", partitions, 1, _MOST_PARTITIONS)
         self.name, self._count, self._backend, self._caller = name, partitions, backend, caller
         self._for_membership, self._for_partition = (
-            Request(lock, ttl, {"mode": "shared", "permits": partitions, "weight": 1}, None, leads=has_margin)
+            Request(lock, ttl, {"mode": "shared", "permits": partitions, "weight": 1}, leads=has_margin)
             for lock, has_margin in ((f"{name}/members", False), (f"{name}/partitions", True))
         )
         self.leaving = False
