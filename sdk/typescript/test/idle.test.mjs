@@ -65,6 +65,7 @@ async function usedOnce(t, script = {}, optionsFor = () => ({})) {
   const client = new Client({ servers: server.address, ...optionsFor(server) });
   current = new WeakRef(client);
   await lock(client);
+  await new Client({ servers: server.address }).close();
   await untilNoSession();
   return { server, client };
 }
@@ -95,7 +96,17 @@ async function withIdleSession(...args) {
   return state;
 }
 
-idleTest("a client that was used once keeps neither its session nor a connection", async (t) => {
+idleTest("the newest client keeps its first session", async (t) => {
+  const server = await scripted(t, { sessions: [openedToIdle], renew: [renewedToIdle] });
+  const client = new Client({ servers: server.address });
+  current = new WeakRef(client);
+  await lock(client);
+  await untilRenewed(server);
+  await lock(client);
+  assert.deepEqual(sessionsOf(server.sent("acquire")), ["s1"]);
+});
+
+idleTest("an older client that was used once keeps neither its session nor a connection", async (t) => {
   await usedOnce(t);
   assert(allClosed());
 });
