@@ -233,8 +233,10 @@ func (a *actor) askMany(prefix string, n int, options request) (all many) {
 
 // idleClient is never closed, as when a handler makes a client for each request.
 func idleClient(r *run) {
-	a := r.join(r.library).actor("idle", r.lease(shortLease))
+	p := r.join(r.library)
+	a := p.actor("idle", r.lease(shortLease))
 	a.acquire(theLock).finish()
+	p.actor("next", r.lease(shortLease)).acquire(theLock).finish() // the newest client may keep its session
 	r.until(noOrphans, func() string {
 		open, _ := a.proxy.Connections()
 		return unless(open == 0, "the idle client has %d connections", open)

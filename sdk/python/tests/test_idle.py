@@ -108,6 +108,13 @@ class IdleSession(Case):
         self.pause(5)
         self.assertEqual(self.sent("close"), ["s1"])
 
+    def test_only_the_newest_client_keeps_its_first_one(self) -> None:
+        for _ in range(2):
+            self.lock()
+            dlm.Client(self.server.address)._backend()
+            self.pause(20)
+        self.assertEqual(self.sent("close"), ["s1"])
+
     def test_its_end_costs_no_error(self) -> None:
         for reason in "session_expired", "session_revoked":
             self.lock()

@@ -48,7 +48,6 @@ function checkOptions(options: object, known: string[]): void {
  * A held lock, a wait, a pending write, an observer or a worker keeps the process running; an idle client does not.
  * After `process.exit`, locks expire with their TTL. The client keeps one session without locks for five minutes,
  * so that its next acquire takes one round trip. Others, and any that counts against a quota, close after at most 10 s.
- * So does the first one of a client that is not the newest in its process.
  */
 export class Client {
   readonly #backend: Backend;
