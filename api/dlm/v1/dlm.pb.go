@@ -4756,6 +4756,8 @@ type EndedHold struct {
 	HeldNanos   uint64        `protobuf:"varint,10,opt,name=held_nanos,json=heldNanos,proto3" json:"held_nanos,omitempty"`
 	WaitedNanos uint64        `protobuf:"varint,11,opt,name=waited_nanos,json=waitedNanos,proto3" json:"waited_nanos,omitempty"`
 	End         EndedHold_End `protobuf:"varint,12,opt,name=end,proto3,enum=dlm.v1.EndedHold_End" json:"end,omitempty"`
+	// The holder declared the loss, before the server would have found it.
+	GivenUp bool `protobuf:"varint,18,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
 	// For a revocation: its explanation, and the label and the principal of the revoking session.
 	Why     string `protobuf:"bytes,13,opt,name=why,proto3" json:"why,omitempty"`
 	ByLabel string `protobuf:"bytes,14,opt,name=by_label,json=byLabel,proto3" json:"by_label,omitempty"`
@@ -4764,8 +4766,6 @@ type EndedHold struct {
 	ExitStatus *uint32 `protobuf:"varint,16,opt,name=exit_status,json=exitStatus,proto3,oneof" json:"exit_status,omitempty"`
 	// The stamp at which the hold ended.
 	Ended uint64 `protobuf:"varint,17,opt,name=ended,proto3" json:"ended,omitempty"`
-	// The holder declared the loss, before the server would have found it.
-	GivenUp bool `protobuf:"varint,18,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
 	// Of a semaphore hold. Since Batch.version 5.
 	Slots []*SlotRange `protobuf:"bytes,19,rep,name=slots,proto3" json:"slots,omitempty"`
 	// When a revoked or kept hold stopped blocking the lock, if that was after its end. Since
@@ -4889,6 +4889,13 @@ func (x *EndedHold) GetEnd() EndedHold_End {
 	return EndedHold_END_UNSPECIFIED
 }
 
+func (x *EndedHold) GetGivenUp() bool {
+	if x != nil {
+		return x.GivenUp
+	}
+	return false
+}
+
 func (x *EndedHold) GetWhy() string {
 	if x != nil {
 		return x.Why
@@ -4922,13 +4929,6 @@ func (x *EndedHold) GetEnded() uint64 {
 		return x.Ended
 	}
 	return 0
-}
-
-func (x *EndedHold) GetGivenUp() bool {
-	if x != nil {
-		return x.GivenUp
-	}
-	return false
 }
 
 func (x *EndedHold) GetSlots() []*SlotRange {
@@ -8915,14 +8915,14 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"held_nanos\x18\n" +
 	" \x01(\x04R\theldNanos\x12!\n" +
 	"\fwaited_nanos\x18\v \x01(\x04R\vwaitedNanos\x12'\n" +
-	"\x03end\x18\f \x01(\x0e2\x15.dlm.v1.EndedHold.EndR\x03end\x12\x10\n" +
+	"\x03end\x18\f \x01(\x0e2\x15.dlm.v1.EndedHold.EndR\x03end\x12\x19\n" +
+	"\bgiven_up\x18\x12 \x01(\bR\agivenUp\x12\x10\n" +
 	"\x03why\x18\r \x01(\tR\x03why\x12\x19\n" +
 	"\bby_label\x18\x0e \x01(\tR\abyLabel\x12\x15\n" +
 	"\x06by_who\x18\x0f \x01(\tR\x05byWho\x12$\n" +
 	"\vexit_status\x18\x10 \x01(\rH\x00R\n" +
 	"exitStatus\x88\x01\x01\x12\x14\n" +
-	"\x05ended\x18\x11 \x01(\x04R\x05ended\x12\x19\n" +
-	"\bgiven_up\x18\x12 \x01(\bR\agivenUp\x12'\n" +
+	"\x05ended\x18\x11 \x01(\x04R\x05ended\x12'\n" +
 	"\x05slots\x18\x13 \x03(\v2\x11.dlm.v1.SlotRangeR\x05slots\x12*\n" +
 	"\x11freed_unix_millis\x18\x14 \x01(\x04R\x0ffreedUnixMillis\"\xd7\x01\n" +
 	"\x03End\x12\x13\n" +
