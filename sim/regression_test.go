@@ -3,6 +3,7 @@ package sim_test
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"dlm/sim/explain"
@@ -17,22 +18,25 @@ func TestKeptPlans(t *testing.T) {
 		t.Fatalf("no kept plans: %v", err)
 	}
 	for _, name := range names {
-		f, err := run.LoadPlan(name)
-		if err != nil {
-			t.Error(err)
-			continue
-		}
-		switch {
-		case testsize.Quick():
-			f.Vary = 1
-		case testing.Short():
-			f.Vary = (f.Vary + 4) / 5
-		}
-		for _, p := range f.Runs() {
-			if r := run.Run(p, nil); r.Failure != nil {
-				fail(t, fmt.Sprintf("%s -seed=%d", explain.PlanLine("sim/"+name), p.Seed), p, r.Failure, explain.Budget{})
-				break
-			}
+		t.Run(strings.TrimSuffix(filepath.Base(name), ".json"), func(t *testing.T) { replayKept(t, name) })
+	}
+}
+
+func replayKept(t *testing.T, name string) {
+	f, err := run.LoadPlan(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	switch {
+	case testsize.Quick():
+		f.Vary = 1
+	case testing.Short():
+		f.Vary = (f.Vary + 4) / 5
+	}
+	for _, p := range f.Runs() {
+		if r := run.Run(p, nil); r.Failure != nil {
+			fail(t, fmt.Sprintf("%s -seed=%d", explain.PlanLine("sim/"+name), p.Seed), p, r.Failure, explain.Budget{})
+			return
 		}
 	}
 }

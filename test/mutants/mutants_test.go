@@ -274,7 +274,8 @@ func TestKillersExist(t *testing.T) {
 		files, _ := filepath.Glob(filepath.Join("../..", m.test.pkg, "*_test.go"))
 		declares := func(file string) bool {
 			text, _ := os.ReadFile(file)
-			return bytes.Contains(text, []byte("\nfunc "+m.test.name+"("))
+			function, _, _ := strings.Cut(m.test.name, "/")
+			return bytes.Contains(text, []byte("\nfunc "+function+"("))
 		}
 		if !slices.ContainsFunc(files, declares) {
 			t.Errorf("%s: %s has no %s", m.name, m.test.pkg, m.test.name)
