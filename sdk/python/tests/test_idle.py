@@ -115,6 +115,16 @@ class IdleSession(Case):
             self.pause(20)
         self.assertEqual(self.sent("close"), ["s1"])
 
+    def test_is_left_to_expire_in_an_outage(self) -> None:
+        self.lock()
+        self.pause(20)
+        self.server.script["renew"] = [failure(503, "overloaded")]
+        for _ in range(6):
+            self.on_thread(setattr, self, "time", self.time + 5)
+            self.on_thread(lambda: [placer._maintain() for placer in list(self.backend._placers.values())])
+        eventually(lambda: not self.sessions())
+        self.assertEqual(self.sent("close"), [])
+
     def test_its_end_costs_no_error(self) -> None:
         for reason in "session_expired", "session_revoked":
             self.lock()

@@ -256,6 +256,13 @@ class Locks(unittest.TestCase):
         del leave
         self.assertEqual(self.fake.holders("a"), ["fake"])
 
+    def test_exit_method_can_be_kept_for_later_holds(self):
+        for leave in self.lock.__exit__, getattr(self.lock, "__exit__"):  # noqa: B009 (another instruction)
+            for _ in range(2):
+                self.lock.__enter__()
+                leave(None, None, None)
+                self.assertEqual(self.fake.holders("a"), [])
+
     def test_close_waits_for_the_block_of_another_thread(self):
         entered, steps = threading.Event(), []
 

@@ -9,6 +9,7 @@ import { keepRunning, now } from "./clock.js";
 import type { Cluster } from "./cluster.js";
 import { NotFoundError, ServerTooOldError } from "./errors.js";
 import { call, type Copy, pathOf } from "./send.js";
+import type { Server } from "./server.js";
 
 const SILENCE = 2000;
 const FILE_ID = "dlm-file-id";
@@ -21,10 +22,11 @@ export async function* download(cluster: Cluster, file: string, offset: number, 
   let end = Infinity; // the length that the first response gave
   let copy: Copy | undefined;
   signal.addEventListener("abort", () => copy?.abort()); // the client aborts it at the end of every read
-  // The patience grows each time, because all servers may be slow.
-  for (let silence = cluster.hedge(SILENCE); offset < end; silence *= 1.5) {
+  let broken: Server | undefined;
+  let silence = cluster.hedge(SILENCE);
+  while (offset < end) {
     const path = `${pathOf("files", file)}?offset=${offset}${id ? `&id=${encodeURIComponent(id)}` : ""}`;
-    const query = { path, streams: true, signature: FILE_ID, hedge: cluster.hedge(SILENCE), broken: copy?.server, signal };
+    const query = { path, streams: true, signature: FILE_ID, hedge: cluster.hedge(SILENCE), broken, signal };
     copy = await call(cluster, { ...query, deadline: now() + cluster.retryFor }).finally(keepRunning());
     if (signal.aborted) copy.abort(); // since the answer came
     const found = copy.header(FILE_ID);
@@ -38,12 +40,14 @@ export async function* download(cluster: Cluster, file: string, offset: number, 
     if (!copy.hasPieces() && end === Infinity) return;
     if (!copy.hasPieces() && offset < end) throw replaced();
     while (offset < end) {
-      const piece = await copy.read(now() + silence, signal).finally(keepRunning());
+      const piece = await copy.read(now() + Math.min(silence, cluster.retryFor), signal).finally(keepRunning());
       if (!piece) break;
       const wanted = piece.subarray(0, end - offset);
       offset += wanted.length;
       yield wanted;
     }
+    if (!copy.ended) silence *= 1.5; // all servers may be slow
+    broken = copy.ended && !copy.error ? undefined : copy.server;
     copy.abort();
   }
 }

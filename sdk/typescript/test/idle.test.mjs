@@ -164,6 +164,12 @@ idleTest("an idle session whose renewals fail costs no error", async (t) => {
   assert.deepEqual(sessionsOf(server.sent("acquire")), ["s1", "s2"]);
 });
 
+idleTest("an idle session is left to expire in an outage", async (t) => {
+  const { server } = await withIdleSession(t, { renew: [failure(503, "overloaded")] });
+  await untilNoSession();
+  assert.deepEqual(sessionsOf(server.sent("close")), ["s1"]);
+});
+
 idleTest("a new token gets a new session", async (t) => {
   const tokenFile = `${temporary()}/token`;
   writeFileSync(tokenFile, "dlm_first");

@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "dlm-client";
 import { now } from "../dist/clock.js";
+import { Limit } from "../dist/lease.js";
 import { Sending } from "../dist/send.js";
 import { Session } from "../dist/session.js";
-import { eventually, proxyTo, realServer } from "./harness.mjs";
+import { eventually, failure, proxyTo, realServer, renewed, scripted } from "./harness.mjs";
 
 const server = await realServer();
 
@@ -63,4 +64,23 @@ test("the limit follows the drift bound", async (t) => {
     session.renew();
     return hold.until() <= seen.extended + 900_000 / 1.5;
   });
+});
+
+test("a group's extension that two leaders have answered counts as known only to the first", async (t) => {
+  const extended = [200, { limit_ms: 900_000 }];
+  const fromNextLeader = () => {
+    cluster.leader = "next";
+    return extended;
+  };
+  const cluster = await scripted(t, {
+    acquire: [[200, { token: 1, also: [{ lock: "b", token: 2 }], limit_ms: 600_000 }]],
+    extend: [extended, failure(503, "unavailable"), fromNextLeader],
+    check: [[200, { current: true, holders: [] }]],
+    renew: [renewed],
+  });
+  await using client = new Client({ servers: cluster.address });
+  const limits = t.mock.method(Limit, "answered");
+  await using group = await client.acquireAll(["a", "b"], { holdLimitMs: 600_000 });
+  await group.extend(900_000);
+  assert.equal(limits.mock.calls.at(-1).result.leader, "l");
 });
