@@ -4,7 +4,7 @@ Python passes nothing from `__enter__` to `__exit__`. But a `with` statement or 
 `__exit__` just before it calls `__enter__`, and keeps the result until the block ends. So each lookup
 returns a function with a new Block, and the following `__enter__` puts its hold there.
 
-A program that writes `lock.__exit__` itself gets a plain method.
+A program that looks up `lock.__exit__` itself gets a plain method.
 """
 
 import functools
@@ -12,14 +12,14 @@ import opcode
 import sys
 import weakref
 from collections.abc import Callable
-from types import MethodType
+from types import FrameType, MethodType
 
 from . import _native
 from ._hold import Hold
 from ._statement import Statement
 
 _LOAD_SPECIAL = opcode.opmap.get("LOAD_SPECIAL")  # how a `with` statement looks up its two methods
-_LOAD_ATTR = opcode.opmap.get("LOAD_ATTR")
+_LOAD_SUPER_ATTR = opcode.opmap.get("LOAD_SUPER_ATTR")
 
 _latest = _native.thread_local()
 
@@ -39,7 +39,8 @@ class ExitMethod[R]:
     def __get__(self, lock: object, _: object = None) -> Callable[..., R]:
         caller = sys._getframe().f_back
         instruction = caller and caller.f_code.co_code[caller.f_lasti]
-        if lock is not None and instruction == _LOAD_ATTR:
+        begins_block = instruction in (_LOAD_SPECIAL, _LOAD_SUPER_ATTR) or _is_stack(caller)
+        if lock is not None and not begins_block:
             return MethodType(self._plain, lock)
         block = Block()
         method, _latest.block = self._function_for(block), weakref.ref(block)
@@ -53,6 +54,11 @@ class ExitMethod[R]:
             vars(method)["marker"] = marker = Statement()
             block.statement = weakref.ref(marker)
         return method
+
+
+def _is_stack(caller: FrameType | None) -> bool:
+    """An ExitStack has `inspect` look up the special methods."""
+    return caller is not None and caller.f_globals.get("__name__") in ("contextlib", "inspect")
 
 
 def take_block(lock: object) -> Block:
