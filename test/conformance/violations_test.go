@@ -29,7 +29,7 @@ var violations = map[string][]violation{
 			{"engine/Engine.java", "SLOWEST_CLOCK = 0.9", "SLOWEST_CLOCK = 1"},
 		}},
 		{"python", "trusts-its-clock", "drift-bound", safeLeases, []edit{
-			{"_hold.py", "TRUST = 0.9", "TRUST = 1"},
+			{"_limit.py", "TRUST = 0.9", "TRUST = 1"},
 		}},
 		{"go", "ignores-drift", "drift-bound", safeLeases, []edit{
 			{"engine/lease.go", "1e6+ppm)", "1e6)"},
@@ -109,7 +109,7 @@ var violations = map[string][]violation{
 	},
 	"R6": {
 		{"python", "assumes-no-drift", "unanswered-drift", safeLeases, []edit{
-			{"_limits.py", "or _MOST_DRIFT", "or 1"},
+			{"_limit.py", "or _MOST_DRIFT", "or 1"},
 		}},
 		{"java", "assumes-longer-limit", "unanswered-extend", safeLeases, []edit{
 			{"engine/HoldLimit.java", "Math.min(endBefore, ", "Math.max(endBefore, "},
