@@ -4,7 +4,6 @@ import asyncio
 import functools
 import math
 import sys
-import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any, cast
 
@@ -82,7 +81,7 @@ class Promise[T]:
         return self
 
     async def wait_async(
-        self, timeout: float = math.inf, woken: asyncio.Future[None] | None = None, rarely_late: bool = True
+        self, timeout: float = math.inf, woken: asyncio.Future[None] | None = None
     ) -> Promise[T]:
         """Like `wait`, for a task. A cancellation ends only the wait, and shows at once in `woken`."""
         if sys.is_finalizing():
@@ -93,59 +92,13 @@ class Promise[T]:
         self._wakes.append(functools.partial(_background.current().wake, loop, wake))
         if self.done:
             return self
-        if timeout == math.inf:
-            await woken
-            return self
-        if not rarely_late:
-            timer = loop.call_later(timeout, wake)
-            woken.add_done_callback(lambda _: timer.cancel())
-            await woken
-            return self
-        timeouts = _timeouts_of(loop)
+        timer = loop.call_later(timeout, wake) if timeout < math.inf else None
         try:
-            timeouts.add(woken, timeout)
             await woken
         finally:
-            timeouts.deadlines.pop(woken, None)
+            if timer:
+                timer.cancel()
         return self
-
-
-class _Timeouts:
-    """Ends the waits in one event loop. Few last that long, so they share one timer."""
-
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self.loop = weakref.ref(loop)
-        self.deadlines: dict[asyncio.Future[None], float] = {}
-        self._next = math.inf  # when a timer is certain to ring
-
-    def add(self, woken: asyncio.Future[None], timeout: float) -> None:
-        loop = woken.get_loop()
-        deadline = self.deadlines[woken] = loop.time() + timeout
-        if deadline < self._next:
-            self._next = deadline
-            loop.call_at(deadline, self._ring, loop, deadline)
-
-    def _ring(self, loop: asyncio.AbstractEventLoop, moment: float) -> None:
-        if moment != self._next:  # an earlier timer has taken over
-            return
-        now, self._next = max(moment, loop.time()), math.inf
-        for woken, deadline in self.deadlines.items():
-            if deadline <= now:
-                resolve(woken)
-            else:
-                self._next = min(self._next, deadline)
-        if self._next < math.inf:
-            loop.call_at(self._next, self._ring, loop, self._next)
-
-
-_local = _native.thread_local()
-
-
-def _timeouts_of(loop: asyncio.AbstractEventLoop) -> _Timeouts:
-    timeouts: _Timeouts | None = getattr(_local, "timeouts", None)
-    if timeouts is None or timeouts.loop() is not loop:
-        timeouts = _local.timeouts = _Timeouts(loop)
-    return timeouts
 
 
 def fulfil[T](
