@@ -133,7 +133,7 @@ func (s *session) dropUnsentAcquire(r *request) {
 		return
 	}
 	for _, acq := range r.allAcquisitions() {
-		acq.acquiring = nil
+		acq.forgetAcquire()
 	}
 	s.settleAcquisitions(r)
 }

@@ -101,7 +101,7 @@ func (s *session) canFollowRelease(l *lock, c *call) bool {
 	if !isTry(c.acquire) || isMultiLock(c.acquire) || l.changing() {
 		return false
 	}
-	for _, acq := range l.acquisitions() {
+	for acq := range l.acquisitions(sharedAcquiring, sharedHeld, sharedLost, sharedLostGuarded, sharedReleasing) {
 		r := s.releases[acq.releasing]
 		releasing := r != nil && r.background
 		if acq.busy() && !releasing {

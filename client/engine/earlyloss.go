@@ -17,7 +17,7 @@ type earlyLosses struct {
 	evicted uint64
 }
 
-// maxEarlyLosses bounds the early losses that are kept for each acquisition (see lock.go). At most one
+// maxEarlyLosses bounds the early losses that are kept for each acquisition (see acquisition.go). At most one
 // of them concerns that acquisition's grant; the rest are old notices.
 const maxEarlyLosses = 16
 
@@ -50,7 +50,7 @@ func (l *lock) addEarlyLoss(loss *dlmv1.Loss) {
 		return
 	}
 	e.losses = slices.Insert(e.losses, i, loss)
-	if len(e.losses) > maxEarlyLosses*(1+len(extras.acquisitions)) {
+	if len(e.losses) > maxEarlyLosses*(1+extras.index.count) {
 		e.evicted = max(e.evicted, e.losses[0].GetToken())
 		e.losses = slices.Delete(e.losses, 0, 1)
 	}
@@ -77,7 +77,7 @@ func (l *lock) pruneEarlyLosses() {
 // endAcquire frees an acquisition whose acquire has a result. It returns the early losses, against
 // which the caller must check a grant.
 func (acq *acquisition) endAcquire() earlyLosses {
-	acq.acquiring = nil
+	acq.forgetAcquire()
 	l := acq.lock
 	if l.extras == nil {
 		return earlyLosses{}

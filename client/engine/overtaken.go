@@ -11,12 +11,19 @@ import (
 // nothing wrong, so the engine returns the call to the lock's local queue, and sends it again from
 // there.
 
-// markOvertakable marks the unanswered acquires of a lock, before another request for it begins.
+// markOvertakable marks the unanswered acquires of a lock, before another request for it begins. Of those
+// in the index, all but the newest were marked when their successors began.
 func (l *lock) markOvertakable() {
-	for acq := range l.eachAcquisition {
-		if acq.acquiring != nil {
-			acq.acquiring.overtakable = true
-		}
+	l.primary.markOvertakable()
+	if l.hasExtraAcquisitions() {
+		l.extras.index.newest.markOvertakable()
+	}
+}
+
+// markOvertakable does nothing if acq is nil.
+func (acq *acquisition) markOvertakable() {
+	if acq != nil && acq.acquiring != nil {
+		acq.acquiring.overtakable = true
 	}
 }
 

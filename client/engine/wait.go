@@ -69,17 +69,21 @@ func (s *session) strandsTry(l *lock, c *call) bool {
 	if !isTry(c.acquire) || s.canSend(l, c) || s.awaitsEndOfRefusingHold(c) {
 		return false
 	}
-	return slices.ContainsFunc(l.acquisitions(), func(acq *acquisition) bool {
-		queued := acq.acquiring != nil && acq.acquiring.call != nil && acq.acquiring.placed
-		return acq.held != nil || s.unconfirmed[acq.releasing] || queued && s.e.Linked()
-	})
+	if s.inUse(l) {
+		return true
+	}
+	for acq := range l.acquisitions(sharedAcquiring) {
+		if r := acq.acquiring; r != nil && r.call != nil && r.placed {
+			return s.e.Linked()
+		}
+	}
+	return false
 }
 
 // holdsAny reports whether the application may be using one of the locks of an acquire.
 func (s *session) holdsAny(a *dlmv1.Acquire) bool {
-	inUse := func(acq *acquisition) bool { return acq.held != nil || s.unconfirmed[acq.releasing] }
 	return slices.ContainsFunc(lockNames(a), func(name string) bool {
 		l := s.locks[name]
-		return l != nil && slices.ContainsFunc(l.acquisitions(), inUse)
+		return l != nil && s.inUse(l)
 	})
 }
