@@ -63,6 +63,7 @@ var procedures = map[action]func(*world, step){
 	actStartDividing: (*world).startDividing,
 	actChangeWorkers: (*world).changeWorkers,
 	actUpsetWorkers:  (*world).upsetWorkers,
+	actSickenWorkers: (*world).sickenWorkers,
 
 	actStartCallers:   (*world).startCallers,
 	actDisturbCallers: (*world).disturbCallers,

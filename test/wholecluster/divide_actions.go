@@ -11,7 +11,13 @@ import (
 // startDividing starts all workers at once, so their first shares are far too large.
 func (w *world) startDividing(s step) {
 	w.calm()
-	w.division = &division{divisionShape: s.division, ttl: s.ttl, ledger: w.ledger, runs: map[partition][]*partitionRun{}}
+	w.division = &division{
+		divisionShape: s.division, ttl: s.ttl, ledger: w.ledger,
+		runs: map[partition][]*partitionRun{}, disabled: map[int]bool{},
+	}
+	if s.division.pool {
+		w.applyPools()
+	}
 	for range s.count {
 		w.startDivider()
 	}
@@ -25,6 +31,9 @@ func (w *world) awaitBalance(aftereffects time.Duration) {
 	w.await(d.imbalance)
 	w.pause(w.balanceLimit())
 	d.allowExpiry(false)
+	if d.failing {
+		w.pause(2 * d.ttl) // its worker publishes that the first partition keeps failing
+	}
 	w.judgeRest()
 }
 
@@ -54,6 +63,8 @@ func (w *world) changeWorkers(s step) {
 			w.judgeChange(0, func() int { return w.leave(d.workers[0]) })
 			w.judgeChange(0, w.join)
 		}
+	case slotAdded, slotToggled:
+		w.changePool(s.variant)
 	case serversRoll:
 		w.restartUnderDividers(sigterm, w.fleet...)
 	case leaderFailsOver:
@@ -80,7 +91,7 @@ func (w *world) anyDivider() *divider { return w.division.workers[w.rng.IntN(len
 func (w *world) join() int {
 	d := w.division
 	w.startDivider()
-	return d.fleets * (d.partitions / len(d.workers))
+	return d.fleets * (d.inService() / len(d.workers))
 }
 
 func (w *world) leave(k *divider) int {
@@ -119,7 +130,9 @@ func (w *world) upsetWorkers(s step) {
 		before := d.movesSoFar()
 		w.revoke(fleetName(0)+"/partitions", client.RevokeToken(victim.token))
 		w.judgeRevocation()
-		defer w.requireMoves(before, 1)
+		if d.slowestStop() < moveGrace { // slower work makes its worker unwell
+			defer w.requireMoves(before, 1)
+		}
 	case revokedSession:
 		_ = w.ask(w.fleet, func(ctx context.Context, c *client.Client) error {
 			return c.RevokeSession(ctx, victim.session)
@@ -133,10 +146,13 @@ func (w *world) upsetWorkers(s step) {
 	w.awaitBalance(d.ttl + 2*watchedLookups)
 }
 
-// anyRun returns the latest run of a partition of the first fleet.
+// anyRun returns the latest run of a partition in service of the first fleet.
 func (d *division) anyRun(number int) *partitionRun {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	for d.disabled[number] {
+		number = (number + 1) % d.partitions
+	}
 	return d.latest(partition{0, number})
 }
 

@@ -13,6 +13,8 @@ import (
 // constants fails the plans.
 const (
 	workPause      = sec
+	moveGrace      = 5 * sec
+	unwellTTLs     = 4
 	watchedLookups = 5 * sec
 	fleetWatches   = 512 // of one Go client
 	waitingClaims  = 64
@@ -28,9 +30,11 @@ type division struct {
 	started     int
 	watchesHang atomic.Bool
 
-	mu    sync.Mutex
-	runs  map[partition][]*partitionRun // those in progress, and the latest
-	moves int                           // starts under a new hold
+	mu       sync.Mutex
+	runs     map[partition][]*partitionRun // those in progress, and the latest
+	moves    int                           // starts under a new hold
+	disabled map[int]bool                  // by number, in all fleets
+	changed  time.Time                     // the latest change of the pools
 	// leasesMayExpire: a fault is active, so work that is slow to stop may overlap with its successor.
 	leasesMayExpire bool
 }
@@ -46,7 +50,10 @@ type partitionRun struct {
 	worker         *divider
 	token, session uint64
 	ctx            context.Context
-	told, ended    time.Time // guarded by division.mu
+	// division.mu guards these.
+	told, ended time.Time
+	failed      bool
+	hangs       context.Context // if it is set, the work does not return until it ends
 }
 
 func (r *partitionRun) inProgress() bool { return r.ended.IsZero() && r.worker.alive.Err() == nil }
@@ -78,7 +85,7 @@ func (d *division) begin(p partition, r *partitionRun) {
 	}
 	others := slices.DeleteFunc(d.runs[p], func(o *partitionRun) bool { return !o.inProgress() })
 	for _, other := range others {
-		if other.worker == r.worker || !d.mayHaveExpired(other) {
+		if other.worker == r.worker || !d.mayHaveExpired(other) && other.hangs == nil { // hung work is revoked
 			d.ledger.fail("overlapping work: %s starts %v, which %s still runs", r.worker.name, p, other.worker.name)
 		}
 	}
@@ -94,6 +101,18 @@ func (d *division) allowExpiry(allowed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.leasesMayExpire = allowed
+}
+
+// judgeAbort requires that a planned stop aborts work after the grace, and no earlier. aborted is whether
+// that has happened by now.
+func (d *division) judgeAbort(p partition, r *partitionRun, aborted bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	since := time.Since(r.told)
+	isPlanned := !d.leasesMayExpire && r.worker.alive.Err() == nil
+	if aborted && since < moveGrace && isPlanned || !aborted && since > moveGrace {
+		d.ledger.fail("wrong grace: %v after %s was told to stop %v, aborted is %t", since, r.worker.name, p, aborted)
+	}
 }
 
 // returned judges the end of a call of Divide.
@@ -115,22 +134,40 @@ func (d *division) returned(k *divider, fleet int, asked bool, err error) {
 // has failed counts during its pause.
 func (d *division) owner(p partition) *divider {
 	r := d.latest(p)
-	if r == nil || r.ctx.Err() != nil || !r.inProgress() && time.Since(r.ended) > workPause {
+	if r == nil || r.ctx.Err() != nil || !r.inProgress() && time.Since(r.ended) > d.longestPause() {
 		return nil
 	}
 	return r.worker
+}
+
+// longestPause is the limit of the backoff of failing work.
+func (d *division) longestPause() time.Duration { return d.ttl / 4 }
+
+func (d *division) isPoison(p partition) bool { return d.failing && p.number == 0 }
+
+func (d *division) inService() int {
+	count := d.partitions
+	for _, isDisabled := range d.disabled {
+		if isDisabled {
+			count--
+		}
+	}
+	return count
 }
 
 // imbalance returns nil if every partition has an owner, and the workers' counts differ by at most one.
 func (d *division) imbalance() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	least, most := d.partitions/len(d.workers), (d.partitions+len(d.workers)-1)/len(d.workers)
+	least, most := d.inService()/len(d.workers), (d.inService()+len(d.workers)-1)/len(d.workers)
 	for fleet := range d.fleets {
 		counts := map[*divider]int{}
 		for number := range d.partitions {
 			owner := d.owner(partition{fleet, number})
-			if owner == nil {
+			if d.disabled[number] && owner != nil {
+				return fmt.Errorf("%s works on %v, which is disabled", owner.name, partition{fleet, number})
+			}
+			if !d.disabled[number] && owner == nil {
 				return fmt.Errorf("nobody works on %v", partition{fleet, number})
 			}
 			counts[owner]++
@@ -144,16 +181,30 @@ func (d *division) imbalance() error {
 	return nil
 }
 
-// owned counts a worker's partitions in all fleets.
-func (d *division) owned(k *divider) (count int) {
+// countOwned counts the partitions that have an owner, and meet a condition.
+func (d *division) countOwned(meets func(partition, *divider) bool) (count int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for p := range d.runs {
-		if d.owner(p) == k {
+		if owner := d.owner(p); owner != nil && meets(p, owner) {
 			count++
 		}
 	}
 	return count
+}
+
+func (d *division) running() int { return d.countOwned(func(partition, *divider) bool { return true }) }
+
+func (d *division) runningIn(fleet int) int {
+	return d.countOwned(func(p partition, _ *divider) bool { return p.fleet == fleet })
+}
+
+func (d *division) owned(k *divider) int {
+	return d.countOwned(func(_ partition, owner *divider) bool { return owner == k })
+}
+
+func (d *division) ownedIn(fleet int, k *divider) int {
+	return d.countOwned(func(p partition, owner *divider) bool { return p.fleet == fleet && owner == k })
 }
 
 // checkIdle requires that a partition whose work has stopped is taken over within the limit, however slow
@@ -162,7 +213,14 @@ func (d *division) checkIdle(limit time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for p := range d.runs {
-		if r := d.latest(p); !r.ended.IsZero() && time.Since(r.ended) > limit {
+		r, allowed := d.latest(p), limit
+		if r.ended.IsZero() || d.disabled[p.number] {
+			continue
+		}
+		if r.failed {
+			allowed += d.longestPause()
+		}
+		if min(time.Since(r.ended), time.Since(d.changed)) > allowed {
 			d.ledger.fail("idle partition: nobody has worked on %v for %v", p, time.Since(r.ended))
 		}
 	}
@@ -196,7 +254,7 @@ func (w *world) judgeChange(unnoticed time.Duration, change func() (moves int)) 
 	needed := change()
 	began, limit := time.Now(), unnoticed+w.balanceLimit()
 	for err := d.imbalance(); err != nil; err = d.imbalance() {
-		d.checkIdle(limit + workPause) // failed work may have been pausing
+		d.checkIdle(limit)
 		if time.Since(began) > limit+d.slowestStop() {
 			w.ledger.fail("not balanced in time: after %v, %v", time.Since(began), err)
 		}
@@ -210,7 +268,7 @@ func (w *world) judgeChange(unnoticed time.Duration, change func() (moves int)) 
 // judgeRevocation requires that revoked work that is slow to stop delays only its own partition.
 func (w *world) judgeRevocation() {
 	d := w.division
-	limit := w.balanceLimit() + 2*workPause // failed work may have been pausing, and a pause follows the loss
+	limit := w.balanceLimit() + workPause // a pause follows the loss
 	for began := time.Now(); time.Since(began) <= limit+d.slowestStop(); w.advance() {
 		d.checkIdle(limit)
 	}
@@ -238,6 +296,9 @@ func (w *world) judgeRest() {
 	w.requireMoves(before, 0)
 	watched, periods := min(d.fleets, fleetWatches), int(rest/watchedLookups)+1
 	mostLookups, mostOthers := watched*periods+(d.fleets-watched)*int(rest/sec+1), watched*periods
+	if d.pool {
+		mostOthers *= 3 // it also reads and watches the pool
+	}
 	for _, k := range d.workers {
 		lookups, others := int(k.lookups.Load()), int(k.others.Load())
 		if lookups > mostLookups || others > mostOthers {

@@ -35,6 +35,26 @@ func TestDivideWithSpareWorkers(t *testing.T) {
 	runStory(t, dividing(20*ms, 6, failoverTTL, shape, workersRoll, oneCrashes, revokedMembers, serversRoll))
 }
 
+func TestDivideWithSickWorkers(t *testing.T) {
+	shape := divisionShape{fleets: 1, partitions: 12, stopping: 300 * ms, failing: true}
+	runStory(t, dividing(20*ms, 3, failoverTTL, shape, sicknesses...))
+}
+
+// The only member hangs, and makes room for a worker that stands by.
+func TestDivideOnePartitionThatHangs(t *testing.T) {
+	runStory(t, dividing(2*ms, 2, failoverTTL, divisionShape{fleets: 1, partitions: 1}, oneHangsFenced, oneBreaks))
+}
+
+func TestDivideChangingPool(t *testing.T) {
+	shape := divisionShape{fleets: 1, partitions: 5, stopping: 300 * ms, straggling: 6 * sec, pool: true}
+	runStory(t, dividing(20*ms, 3, failoverTTL, shape, slotAdded, slotToggled, workersRoll, slotToggled, oneHangs))
+}
+
+func TestDivideBesideOldWorkers(t *testing.T) {
+	shape := divisionShape{fleets: 1, partitions: 12, stopping: 300 * ms, mixed: true}
+	runStory(t, dividing(20*ms, 3, failoverTTL, shape, workersRoll, oneBreaks, oneCrashes))
+}
+
 func TestDivideAmongHundreds(t *testing.T) {
 	testsize.Slow(t)
 	shape := divisionShape{fleets: 1, partitions: 1000}

@@ -2,7 +2,6 @@ package wholecluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	dlmv1 "dlm/api/dlm/v1"
 	"dlm/client"
 )
 
@@ -24,6 +22,9 @@ type divider struct {
 	crash   context.CancelFunc
 	alive   context.Context // ends with a crash
 
+	client      *client.Client
+	database    database
+	isOld       bool // it follows the convention of 0.12
 	watchesHang *atomic.Bool
 	// It has sent so many lookups, and so many other requests and reads apart from renewals.
 	lookups, others atomic.Int64
@@ -37,6 +38,7 @@ func (w *world) startDivider() {
 	k := &divider{
 		name: fmt.Sprint("worker-", d.started), sockets: w.socketsOn(w.net.addHost(clientTimeout)), watchesHang: &d.watchesHang,
 	}
+	k.isOld = d.mixed && d.started%2 == 1
 	k.alive, k.crash = context.WithCancel(w.ctx)
 	ctx, leave := context.WithCancel(k.alive)
 	k.leave, d.workers = leave, append(d.workers, k)
@@ -46,20 +48,60 @@ func (w *world) startDivider() {
 	if err != nil {
 		panic(err)
 	}
+	k.client = c
 	w.trace.printf(k.name, "joins")
+	n := d.partitions
 	w.running.Go(func() {
 		defer c.Close()
 		var calls sync.WaitGroup
 		defer calls.Wait()
 		for fleet := range d.fleets {
 			calls.Go(func() {
-				err := c.Divide(ctx, fleetName(fleet), d.partitions, func(ctx context.Context, number int, l *client.Lock) error {
-					return d.work(ctx, k, partition{fleet, number}, l)
-				})
+				err := d.divide(ctx, k, fleet, n)
 				d.returned(k, fleet, ctx.Err() != nil, err)
 			})
 		}
 	})
+}
+
+func (d *division) divide(ctx context.Context, k *divider, fleet, n int) error {
+	if !d.pool {
+		return k.client.Divide(ctx, fleetName(fleet), n, func(ctx context.Context, number int, l *client.Lock) error {
+			return d.work(ctx, k, partition{fleet, number}, l)
+		})
+	}
+	return k.client.DividePool(ctx, fleetName(fleet), func(ctx context.Context, slot client.Slot, l *client.Lock) error {
+		var number int
+		if _, err := fmt.Sscanf(slot.Name, "tenant-%d", &number); err != nil {
+			return err
+		}
+		return d.work(ctx, k, partition{fleet, number}, l)
+	})
+}
+
+// database is what a worker's work needs. The zero value is up.
+type database struct {
+	mu   sync.Mutex
+	down chan struct{} // closed while it is down
+}
+
+func (db *database) whenDown() chan struct{} {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.down == nil {
+		db.down = make(chan struct{})
+	}
+	return db.down
+}
+
+func (db *database) setDown(isDown bool) {
+	if isDown {
+		close(db.whenDown())
+		return
+	}
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	db.down = nil
 }
 
 var errPartitionFails = errors.New("this partition's work fails")
@@ -69,22 +111,40 @@ func (d *division) work(ctx context.Context, k *divider, p partition, l *client.
 	run := &partitionRun{worker: k, token: l.Token(), session: l.Session().ID(), ctx: ctx}
 	d.begin(p, run)
 	defer d.note(&run.ended)
-	var failure <-chan time.Time
-	if d.failing && p.number%3 == 0 {
-		failure = time.After(4 * sec)
+	var poison <-chan time.Time
+	if d.isPoison(p) {
+		poison = time.After(4 * sec)
 	}
 	select {
-	case <-failure:
-		return errPartitionFails
+	case <-poison:
+	case <-k.database.whenDown():
 	case <-ctx.Done():
+		d.stopWork(p, run, l)
+		return context.Cause(ctx)
 	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	run.failed = true
+	return errPartitionFails
+}
+
+// stopWork takes the time that work needs to stop, even if it is aborted.
+func (d *division) stopWork(p partition, run *partitionRun, l *client.Lock) {
 	d.note(&run.told)
 	stopping := d.stopping
 	if p.number%5 == 0 {
 		stopping += d.straggling
 	}
-	_ = sleep(k.alive, stopping)
-	return context.Cause(ctx)
+	end := time.Now().Add(stopping)
+	_ = sleep(l.Context(), stopping)
+	d.judgeAbort(p, run, !l.Held())
+	_ = sleep(run.worker.alive, time.Until(end))
+	d.mu.Lock()
+	hangs := run.hangs
+	d.mu.Unlock()
+	if hangs != nil {
+		<-hangs.Done()
+	}
 }
 
 type traceWriter struct {
@@ -108,60 +168,4 @@ func (k *divider) DialContext(ctx context.Context, network, address string) (net
 		return nil, err
 	}
 	return &tappedConn{Conn: c, worker: k}, nil
-}
-
-// tappedConn decodes what a divider sends. See "Framing" in docs/protocol.md.
-type tappedConn struct {
-	net.Conn
-	worker  *divider
-	opened  bool
-	pending []byte
-}
-
-func (c *tappedConn) Write(b []byte) (int, error) {
-	const prefaceBytes, headerBytes = 8, 5
-	var out []byte
-	c.pending = append(c.pending, b...)
-	if !c.opened { // the opening is one write
-		out, c.pending, c.opened = append(out, c.pending[:prefaceBytes]...), c.pending[prefaceBytes:], true
-	}
-	for len(c.pending) >= headerBytes {
-		end := headerBytes + int(binary.BigEndian.Uint32(c.pending[1:]))
-		if len(c.pending) < end {
-			break
-		}
-		body := c.worker.inspect(c.pending[headerBytes:end])
-		out = append(binary.BigEndian.AppendUint32(append(out, c.pending[0]), uint32(len(body))), body...)
-		c.pending = c.pending[end:]
-	}
-	_, err := c.Conn.Write(out)
-	return len(b), err
-}
-
-// inspect counts a frame's requests. It makes a watch hang by pointing it at a lock that never changes.
-func (k *divider) inspect(body []byte) []byte {
-	var frame dlmv1.ClientFrame
-	if err := frame.UnmarshalVT(body); err != nil {
-		panic(err)
-	}
-	for _, r := range frame.GetRequests() {
-		if r.GetKeepAlive() == nil {
-			k.others.Add(1)
-		}
-	}
-	for _, r := range frame.GetReads() {
-		if r.GetGetLock() != nil {
-			k.lookups.Add(1)
-			continue
-		}
-		k.others.Add(1)
-		if watch := r.GetWatchLocks(); watch != nil && k.watchesHang.Load() {
-			watch.Lock = "unused"
-		}
-	}
-	body, err := frame.MarshalVT()
-	if err != nil {
-		panic(err)
-	}
-	return body
 }

@@ -1,12 +1,13 @@
 package fleet
 
 import (
+	"container/list"
 	"slices"
 	"time"
 )
 
-// MaxWaiting bounds a member's unanswered acquires, so that a large share leaves room in the session's
-// window for the application's other calls.
+// MaxWaiting bounds a member's unanswered acquires, and separately its unanswered changes of partitions'
+// values. So a large share leaves room in the session's window for the application's other calls.
 const MaxWaiting = 64
 
 // A Claim identifies one acquire of a partition, and then its hold.
@@ -17,8 +18,9 @@ type Claim uint64
 // still stopping. The zero value has a share of 0.
 type Claims struct {
 	share   int
-	waiting []Claim // oldest first
-	held    []Claim // in the order of their grants
+	waiting []Claim                 // oldest first
+	held    list.List               // of Claim, in the order of their grants
+	places  map[Claim]*list.Element // in held
 	latest  Claim
 	resume  time.Duration // no acquire starts before this time
 }
@@ -29,33 +31,54 @@ func (c *Claims) SetShare(share int) { c.share = share }
 // Granted records a grant, and reports whether to start its work. It is false for a claim that was
 // dropped while its grant was in flight.
 func (c *Claims) Granted(claim Claim) bool {
-	if !remove(&c.waiting, claim) {
+	if !c.Withdraw(claim) {
 		return false
 	}
-	c.held = append(c.held, claim)
+	if c.places == nil {
+		c.places = map[Claim]*list.Element{}
+	}
+	c.places[claim] = c.held.PushBack(claim)
 	return true
 }
 
 // Ended records that an acquire has failed or that a hold is lost. Unless the claim had been dropped,
 // a pause precedes the next acquire, because that may fail at once too.
 func (c *Claims) Ended(now time.Duration, claim Claim) {
-	if remove(&c.waiting, claim) || remove(&c.held, claim) {
+	if c.Withdraw(claim) {
 		c.resume = now + Pause
 	}
+}
+
+// Withdraw drops one claim, and reports whether it still counted.
+func (c *Claims) Withdraw(claim Claim) (counted bool) {
+	if place := c.places[claim]; place != nil {
+		c.held.Remove(place)
+		delete(c.places, claim)
+		return true
+	}
+	i := slices.Index(c.waiting, claim)
+	if i >= 0 {
+		c.waiting = slices.Delete(c.waiting, i, i+1)
+	}
+	return i >= 0
 }
 
 // Drop returns the claims beyond the share, which the caller must cancel. Acquires go before holds,
 // since cancelling one stops no work. The newest go first, so that old work keeps its warm caches.
 func (c *Claims) Drop() (dropped []Claim) {
 	for c.missing() < 0 {
-		from := &c.waiting
-		if len(c.waiting) == 0 {
-			from = &c.held
-		}
-		last := len(*from) - 1
-		dropped, *from = append(dropped, (*from)[last]), (*from)[:last]
+		claim := c.newest()
+		c.Withdraw(claim)
+		dropped = append(dropped, claim)
 	}
 	return dropped
+}
+
+func (c *Claims) newest() Claim {
+	if len(c.waiting) > 0 {
+		return c.waiting[len(c.waiting)-1]
+	}
+	return c.held.Back().Value.(Claim)
 }
 
 // Next returns when the next acquire is due, or false if none is until something else happens.
@@ -74,12 +97,4 @@ func (c *Claims) Begin(now time.Duration) (begun []Claim) {
 	}
 }
 
-func (c *Claims) missing() int { return c.share - len(c.waiting) - len(c.held) }
-
-func remove(from *[]Claim, claim Claim) (found bool) {
-	i := slices.Index(*from, claim)
-	if i >= 0 {
-		*from = slices.Delete(*from, i, i+1)
-	}
-	return i >= 0
-}
+func (c *Claims) missing() int { return c.share - len(c.waiting) - c.held.Len() }

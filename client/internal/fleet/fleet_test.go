@@ -4,48 +4,12 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	dlmv1 "dlm/api/dlm/v1"
 )
 
 const ms = time.Millisecond
 
-func holders(count int) (all []*dlmv1.Holder) {
-	for token := count; token > 0; token-- { // the order of a lookup must not matter
-		all = append(all, &dlmv1.Holder{Token: uint64(token)})
-	}
-	return all
-}
-
-func TestSharesFollowTheConvention(t *testing.T) {
-	for n := 1; n <= 40; n++ {
-		for m := 1; m <= n; m++ {
-			sum := 0
-			for rank := range m {
-				share, isMember := Share(n, holders(m), uint64(rank+1))
-				if want := (n + m - 1 - rank) / m; share != want || !isMember {
-					t.Fatalf("rank %d of %d gets %d of %d (member: %t), want %d", rank, m, share, n, isMember, want)
-				}
-				sum += share
-			}
-			if sum != n {
-				t.Fatalf("%d members share %d of %d partitions", m, sum, n)
-			}
-		}
-	}
-}
-
-func TestRevokedHoldersAreNoMembers(t *testing.T) {
-	all := []*dlmv1.Holder{{Token: 1, Revoked: true}, {Token: 2}, {Token: 3}}
-	for own, want := range map[uint64]int{1: 0, 2: 4, 3: 3, 4: 0} {
-		if share, isMember := Share(7, all, own); share != want || isMember != (want > 0) {
-			t.Errorf("token %d gets %d (member: %t), want %d", own, share, isMember, want)
-		}
-	}
-}
-
 func TestLookupTimes(t *testing.T) {
-	var l Lookups
+	l := Lookups{Unwatched: 1}
 	beginAt := func(at time.Duration) {
 		t.Helper()
 		if next, ok := l.Next(); next != at || !ok || l.Begin(at-1) || !l.Begin(at) {
@@ -53,23 +17,30 @@ func TestLookupTimes(t *testing.T) {
 		}
 	}
 	beginAt(0)
-	l.End(10 * ms)
+	l.End(10*ms, Result{Members: 3})
 	beginAt(1010 * ms) // there is no watch yet
 
+	l.Unwatched = 0
 	l.Changed()
 	l.Changed()
 	if l.Begin(time.Hour) {
 		t.Fatal("a lookup begins while one is in flight")
 	}
-	l.End(1020 * ms)
+	l.End(1020*ms, Result{Members: 3})
 	beginAt(1260 * ms) // one for both changes
 
-	l.End(9000 * ms)
+	l.End(9000*ms, Result{Members: 3})
 	beginAt(14000 * ms) // a slow lookup delays the next
 
-	l.WatchFailed()
-	l.End(14000 * ms)
-	beginAt(15000 * ms)
+	l.Changed()
+	l.End(14000*ms, Result{Members: 0})
+	beginAt(15000 * ms) // after a failure
+
+	l.End(15000*ms, Result{Members: 1000})
+	beginAt(35000 * ms)
+
+	l.End(35000*ms, Result{Members: 3, Waits: true})
+	beginAt(36000 * ms)
 }
 
 func wantClaims(t *testing.T, got []Claim, want ...Claim) {
