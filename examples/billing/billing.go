@@ -22,17 +22,18 @@ INSERT INTO shards SELECT generate_series(0, 63), 0, 0`
 // Run bills this instance's share of the shards until ctx ends.
 func Run(ctx context.Context, c *client.Client, db *sql.DB) error {
 	return c.Divide(ctx, "orders", 64, func(ctx context.Context, shard int, l *client.Lock) error {
-		return bill(ctx, db, shard, int64(l.Token()))
+		return bill(ctx, l.Context(), db, shard, int64(l.Token()))
 	})
 }
 
-// bill works through a shard's new orders. Divide calls it again a second after it has returned.
-func bill(ctx context.Context, db *sql.DB, shard int, token int64) error {
+// bill works through a shard's new orders until stop ends. Its statements use ctx, which outlasts a planned
+// move, so that each is finished. Divide calls it again a second after it has returned.
+func bill(stop, ctx context.Context, db *sql.DB, shard int, token int64) error {
 	var billed, amount int64
 	err := db.QueryRowContext(ctx,
 		`UPDATE shards SET fence = $1 WHERE shard = $2 AND fence <= $1 RETURNING billed`,
 		token, shard).Scan(&billed)
-	for err == nil {
+	for err == nil && stop.Err() == nil {
 		err = db.QueryRowContext(ctx,
 			`SELECT amount FROM orders WHERE shard = $1 AND number = $2`, shard, billed+1).Scan(&amount)
 		if errors.Is(err, sql.ErrNoRows) {

@@ -43,6 +43,7 @@ const (
 	queuesBehindOwn
 	callsLibc
 	hasFleets
+	hasFleetHealth
 
 	everyFeature capability = 1<<iota - 1
 )
@@ -76,7 +77,8 @@ const (
 )
 
 // unreleased has what the drivers declare, but the last release's libraries lack.
-const unreleased = guardsInheritedTokens | readsExpiryField | hasStrictBlocks | hasStrictThreads | listsEachWatch
+const unreleased = guardsInheritedTokens | readsExpiryField | hasStrictBlocks | hasStrictThreads | listsEachWatch |
+	hasFleetHealth
 
 var capabilityNames = map[string]capability{
 	"wait":               hasWaits,
@@ -104,6 +106,7 @@ var capabilityNames = map[string]capability{
 	"behind-own":         queuesBehindOwn,
 	"libc":               callsLibc,
 	"fleets":             hasFleets,
+	"fleet-health":       hasFleetHealth,
 	"http":               speaksHTTP,
 	"stream":             speaksStream,
 	"managed-sessions":   managesSessions,
@@ -159,7 +162,7 @@ var featureOfOp = map[string]capability{
 	"append": hasAppends, "appends": hasAppends, "finish": ordersWrites,
 	"read": hasFiles, "list": hasFiles, "delete": hasFiles,
 	"lookup": hasLookups, "check": hasLookups,
-	"divide": hasFleets, "leave": hasFleets, "divided": hasFleets,
+	"divide": hasFleets, "leave": hasFleets, "divided": hasFleets, "status": hasFleetHealth,
 }
 
 // featuresOf returns what a driver must have declared to get a command.

@@ -19,6 +19,8 @@ type fleet struct {
 	run     *run
 	name    string
 	n       int
+	slots   int // n, and the slots that are out of service
+	inPool  bool
 	file    string
 	workers []*worker // in the order in which they joined
 	joined  int
@@ -33,15 +35,19 @@ type worker struct {
 }
 
 func (r *run) fleet(name string, n int) *fleet {
-	f := &fleet{run: r, name: name, n: n, file: filepath.Join(r.tempDir(), "work")}
+	f := &fleet{run: r, name: name, n: n, slots: n, file: filepath.Join(r.tempDir(), "work")}
 	r.must(harness, os.WriteFile(f.file, nil, 0o644))
 	return f
+}
+
+func (f *fleet) nameOf(l *library, number int) string {
+	return fmt.Sprintf("%s-%s-%d", f.name, l.name, number)
 }
 
 // start starts a worker whose work needs some time to stop.
 func (f *fleet) start(p *process, n int, ttl, stopping time.Duration) *worker {
 	f.joined++
-	text := fmt.Sprintf("%s-%s-%d", f.name, p.library.name, f.joined)
+	text := f.nameOf(p.library, f.joined)
 	w := &worker{actor: p.actor(text, ttl), text: text, ttl: ttl}
 	command := protocol.Command{Op: "divide", Client: w.id, File: f.file, Text: text}
 	command.Request = request{Lock: f.run.prefix + f.name, Permits: uint64(n), TTL: ttl.Seconds()}
@@ -54,7 +60,11 @@ func (f *fleet) start(p *process, n int, ttl, stopping time.Duration) *worker {
 
 // join adds a worker, which must get its share and cause no other move.
 func (f *fleet) join(p *process, ttl, stopping time.Duration) *worker {
-	w := f.start(p, f.n, ttl, stopping)
+	n := f.n
+	if f.inPool {
+		n = 0
+	}
+	w := f.start(p, n, ttl, stopping)
 	f.run.until(progress, func() string {
 		holders, waiters := f.run.labels(f.name + "/members")
 		return unless(slices.Contains(append(holders, waiters...), w.name), "%s has not joined", w.text)
@@ -115,17 +125,26 @@ func (f *fleet) gone(w *worker) {
 }
 
 func (f *fleet) kill(w *worker) {
+	f.crash(w)
+	f.gone(w)
+}
+
+func (f *fleet) crash(w *worker) {
 	r := f.run
 	w.process.kill()
 	r.mu.Lock()
 	r.actors = slices.DeleteFunc(r.actors, func(a *actor) bool { return a == w.actor })
 	r.mu.Unlock()
+	f.write("killed", w.text, 0, 0)
+}
+
+// write adds a line of the runner to the fleet's file.
+func (f *fleet) write(event, who string, partition int, token uint64) {
 	file, err := os.OpenFile(f.file, os.O_WRONLY|os.O_APPEND, 0)
-	r.must(harness, err)
+	f.run.must(harness, err)
 	defer file.Close()
-	_, err = fmt.Fprintln(file, "killed", w.text, 0, 0)
-	r.must(harness, err)
-	f.gone(w)
+	_, err = fmt.Fprintln(file, event, who, partition, token)
+	f.run.must(harness, err)
 }
 
 // disband lets the workers leave, the oldest first, so that each remaining one changes its rank.
@@ -145,20 +164,26 @@ func (f *fleet) shares() map[string]int {
 }
 
 func (f *fleet) untilBalanced(moves int) {
+	moved := f.untilShared()
+	f.run.require(moved == moves, noLoss, "%d partitions have moved, want %d", moved, moves)
+}
+
+// untilShared waits until the workers have their shares, and returns the number of moves since the last call.
+func (f *fleet) untilShared() (moved int) {
 	var log *workLog
 	f.run.until(progress, func() string {
 		log = f.read()
 		return unless(maps.Equal(log.counts(), f.shares()), "the workers have %v, want %v", log.counts(), f.shares())
 	})
 	f.run.underWay()
-	f.run.require(log.starts-f.starts == moves, noLoss, "%d partitions have moved, want %d", log.starts-f.starts, moves)
-	f.starts = log.starts
+	moved, f.starts = log.starts-f.starts, log.starts
+	return moved
 }
 
 func (f *fleet) read() *workLog {
 	content, err := os.ReadFile(f.file)
 	f.run.must(harness, err)
-	log, err := judgeWork(string(content), f.n)
+	log, err := judgeWork(string(content), f.slots)
 	if err != nil {
 		f.run.logf("the work of %s:\n%s", f.name, content)
 		panic(err)
@@ -184,6 +209,7 @@ func (l *workLog) counts() map[string]int {
 // judgeWork checks that a partition's work never overlaps, and that its tokens increase.
 func judgeWork(content string, n int) (*workLog, error) {
 	l := &workLog{owners: map[int]string{}, tokens: map[int]uint64{}}
+	revoked := map[uint64]bool{}
 	for line := range strings.Lines(content[:strings.LastIndex(content, "\n")+1]) {
 		var event, who string
 		var partition int
@@ -194,6 +220,10 @@ func judgeWork(content string, n int) (*workLog, error) {
 			return nil, failed(result, "the work has written %q", line)
 		case event == "killed":
 			maps.DeleteFunc(l.owners, func(_ int, owner string) bool { return owner == who })
+		case event == "revoked":
+			revoked[token] = true
+			delete(l.owners, partition)
+		case event == "end" && revoked[token]:
 		case event == "end" && l.owners[partition] == who && l.tokens[partition] == token:
 			delete(l.owners, partition)
 		case event != "start":
@@ -214,6 +244,7 @@ func TestJudgeWork(t *testing.T) {
 	for content, want := range map[string]check{
 		"start a 0 1\nstart a 1 2\nend a 0 1\nstart b 0 3\nsta": "",
 		"start a 0 1\nkilled a 0 0\nstart b 0 2\n":              "",
+		"start a 0 1\nrevoked a 0 1\nstart b 0 2\nend a 0 1\n":  "",
 		"start a 0 1\nstart b 0 2\n":                            safeLeases,
 		"start a 0 2\nend a 0 2\nstart b 0 2\n":                 fencing,
 		"start a 0 1\nend b 0 1\n":                              result,
@@ -262,11 +293,12 @@ func spareWorkers(r *run) {
 	f.disband()
 }
 
-// mixedFleet forms one fleet from a worker of each library. They must agree on every share.
+// mixedFleet forms one fleet from a worker of each library. They must agree on every share. The last one is
+// today's also beside the libraries of a release.
 func mixedFleet(r *run) {
 	f := r.fleet("orders", 23)
 	libraries := r.librariesWith(hasFleets)
-	for _, l := range append(libraries, libraries[0]) {
+	for _, l := range append(libraries, r.reference) {
 		f.join(r.join(l), forever, 0)
 	}
 	f.disband()

@@ -96,7 +96,7 @@ func (s *suite) jobs(t *testing.T) (jobs []job) {
 			fmt.Printf("skipping %s: this clone lacks the last release's commit (git fetch --unshallow gets it)\n", sc.name)
 			continue
 		}
-		if sc.needs.has(hasFleets) && len(s.librariesWith(hasFleets)) == 0 {
+		if sc.needs.has(hasFleets) && len(s.librariesWith(sc.needs)) == 0 {
 			continue
 		}
 		jobs = append(jobs, job{name: "all/" + sc.name, play: sc.play})

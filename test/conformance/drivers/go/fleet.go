@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strconv"
+	"strings"
 	"time"
 
 	"dlm/client"
@@ -13,9 +15,10 @@ import (
 
 // worker is one call of Divide.
 type worker struct {
-	stop context.CancelFunc
-	done chan struct{}
-	err  error // set before done is closed
+	status func() client.WorkerStatus
+	stop   context.CancelFunc
+	done   chan struct{}
+	err    error // set before done is closed
 }
 
 func startWorker(conn *connection, c protocol.Command) (*worker, error) {
@@ -28,18 +31,35 @@ func startWorker(conn *connection, c protocol.Command) (*worker, error) {
 		stopping = seconds(*c.Wait)
 	}
 	work := func(ctx context.Context, partition int, l *client.Lock) error {
+		if exists(c.File + "." + c.Text + ".fails") {
+			return errors.New("the work fails")
+		}
 		if err := appendLine(c.File, "start", c.Text, partition, l.Token()); err != nil {
 			return err
 		}
 		<-ctx.Done()
 		time.Sleep(stopping)
+		for exists(c.File + "." + c.Text + ".hangs") {
+			time.Sleep(50 * time.Millisecond)
+		}
 		return appendLine(c.File, "end", c.Text, partition, l.Token())
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	w := &worker{stop: stop, done: make(chan struct{})}
+	w.status = func() client.WorkerStatus { return divider.WorkerStatus(c.Lock) }
 	go func() {
 		defer close(w.done)
-		w.err = divider.Divide(ctx, c.Lock, int(c.Permits), work)
+		if c.Permits > 0 {
+			w.err = divider.Divide(ctx, c.Lock, int(c.Permits), work)
+			return
+		}
+		w.err = divider.DividePool(ctx, c.Lock, func(ctx context.Context, slot client.Slot, l *client.Lock) error {
+			number, err := strconv.Atoi(strings.TrimPrefix(slot.Name, "tenant-"))
+			if err != nil {
+				return err
+			}
+			return work(ctx, number, l)
+		})
 	}()
 	return w, nil
 }
@@ -55,6 +75,11 @@ func (w *worker) leave() error {
 		return err
 	}
 	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 func appendLine(path string, words ...any) error {
