@@ -39,7 +39,7 @@ export interface Settings {
   withholdsToken: boolean;
 }
 
-export function parseAddress(text: string): Address {
+function parseAddress(text: string): Address {
   const match = /^(?:(https?):\/\/)?(\[[\da-f:.]+\]|[^\s:/@?#[\]]+)(?::(\d+))?\/?$/.exec(text.toLowerCase());
   const [, scheme = "", host, digits] = match ?? [];
   const port = digits ? Number(digits) : { http: 80, https: 443 }[scheme];

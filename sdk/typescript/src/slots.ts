@@ -54,7 +54,7 @@ function parseTerm(text: string): Term {
   return term;
 }
 
-export function isComparison({ operator }: Term): boolean {
+function isComparison({ operator }: Term): boolean {
   return operator === ">=" || operator === "<";
 }
 
