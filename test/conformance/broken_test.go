@@ -224,7 +224,7 @@ var bugs = []bug{
 		{"download.ts", "if (found !== id)", "if (false)"},
 	}},
 	{"typescript", "partition-moves-under-its-work", changingFleet, safeLeases, []edit{
-		{"worker.ts", "hold.lose(`partition", "Promise.resolve().then(() => this.release(hold)); hold.lose(`partition"},
+		{"share.ts", "this.effects.stopWork(", "this.effects.release(partition.hold); this.effects.stopWork("},
 	}},
 	{"typescript", "appends-one-by-one", appendsShare, result, []edit{
 		{"writer.ts", "writes.length < this.#mostWrites", "false"},

@@ -1,6 +1,7 @@
 /** The holds of one client, whether a cluster or the fake grants them. */
 
-import { cancel, keepRunning, now, sleep, timerAt } from "./clock.js";
+import { keepRunning, now, sleep } from "./clock.js";
+import type { UnavailableError } from "./errors.js";
 import { byName, GRACE, type Hold, type Owner } from "./hold.js";
 import type { Leaders } from "./observer.js";
 import type { Queries } from "./queries.js";
@@ -20,8 +21,13 @@ export abstract class Backend implements Owner {
   /** Calls the hold's `awaitGrant`, and later its `grant` or `fail`. */
   protected abstract acquire(hold: Hold): void;
   abstract observe(name: string, within: number, signal: AbortSignal): Leaders;
+  abstract after(delay: number, action: () => void, awaited?: boolean): () => void;
   /** Returns a watch that has not started yet. */
   abstract watch(name: string, watcher: Watcher): Watch;
+  /** Reports whether a hold waits in the server's queue, in a session that gets its answers. */
+  abstract isQueued(hold: Hold): boolean;
+  /** Returns what is known of why no server answers. */
+  abstract outage(): UnavailableError;
 
   /** Gives up whatever no hold needs, and reports whether that is done. */
   protected disconnect(): boolean {
@@ -30,11 +36,6 @@ export abstract class Backend implements Owner {
 
   now(): number {
     return now();
-  }
-
-  after(delay: number, action: () => void): () => void {
-    const timer = timerAt(now() + delay, action);
-    return () => cancel(timer);
   }
 
   keepRunning(): () => void {

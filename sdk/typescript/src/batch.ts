@@ -74,6 +74,8 @@ export class Window {
   readonly laneShare: number;
   /** How many releases fit into a batch of acquires. */
   readonly mostDelayed: number;
+  /** Whether its server can change the value of a hold in a batch. One of 0.12 cannot. */
+  readonly setsValues: boolean;
   readonly unanswered = new Set<number>();
   closing = false;
   dropped = false;
@@ -93,6 +95,7 @@ export class Window {
     readonly screen: (failure: Partial<Result>) => void,
   ) {
     [this.handle, this.ttl] = [opened.session, opened.held_ms];
+    this.setsValues = opened.features?.includes("batch_value") ?? false;
     // It has room for the acquires, a batch of releases, one of appends, and a renewal.
     const size = Math.max(4, opened.window);
     [this.mostAcquires, this.laneShare] = [(size - 2) >> 1, Math.max(1, size >> 3)];

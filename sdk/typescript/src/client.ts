@@ -3,12 +3,16 @@ import type { Backend } from "./backend.js";
 import { Engine } from "./engine.js";
 import { closedError, InvalidArgumentError, NotAcquiredError } from "./errors.js";
 import { Hold } from "./hold.js";
-import { groupOf, type Held, type HeldLock, type LockGroup, lockOf, type PartitionLock, type PoolLock } from "./lock.js";
+import { type FleetLock, groupOf, type Held, type HeldLock, type LockGroup, lockOf, type PoolLock } from "./lock.js";
 import type { Leader } from "./observer.js";
-import type { ClientOptions, DivideOptions, LeadOptions, LockOptions, ObserveOptions, QueryOptions, ReadOptions, TryOptions } from "./options.js";
+import type {
+  ClientOptions, DivideOptions, LeadOptions, LockOptions, ObserveOptions, QueryOptions, ReadOptions, TryOptions, WorkerOptions,
+} from "./options.js";
 import { check, checkName, namesOf, requestOf } from "./request.js";
 import { settingsOf } from "./settings.js";
+import type { PartitionSlot } from "./slots.js";
 import type { LockState, StoredFile } from "./state.js";
+import type { WorkerStatus } from "./status.js";
 import { MOST_PARTITIONS, Worker } from "./worker.js";
 
 type Callback<L, T> = (lock: L) => T | PromiseLike<T>;
@@ -20,6 +24,7 @@ type InBackground = { releaseInBackground: true };
 
 const ENDED = new Error("the call has ended"); // an abort without a reason would make one each time
 const CLIENT_OPTIONS = ["servers", "ca", "cert", "key", "token", "tokenFile", "label", "retryForMs"];
+const WORKER_OPTIONS = ["ttlMs", "graceMs", "signal"];
 const LEAD_OPTIONS = ["ttlMs", "waitMs", "signal", "value"];
 const LOCK_OPTIONS = [
   ...LEAD_OPTIONS,
@@ -31,7 +36,7 @@ function checkOptions(options: object, known: string[]): void {
   if (typeof options !== "object" || !options) throw new InvalidArgumentError("the options must be an object");
   for (const [key, value] of Object.entries(options)) {
     if (!known.includes(key)) throw new InvalidArgumentError(`unknown option ${key}; expected ${known.join(", ")}`);
-    const least = ["waitMs", "lockDelayMs", "atLeastMs"].includes(key) ? 0 : 1;
+    const least = ["waitMs", "lockDelayMs", "atLeastMs", "graceMs"].includes(key) ? 0 : 1;
     if (key.endsWith("Ms") && value !== undefined && !(typeof value === "number" && value >= least)) {
       throw new InvalidArgumentError(`${key} must be a number of milliseconds, at least ${least}, not ${String(value)}`);
     }
@@ -51,6 +56,7 @@ function checkOptions(options: object, known: string[]): void {
  */
 export class Client {
   readonly #backend: Backend;
+  readonly #workers = new Set<Worker>(); // oldest first
 
   /** Checks the settings. It does not connect yet. */
   constructor(options?: ClientOptions);
@@ -132,22 +138,49 @@ export class Client {
    * language, divide the partitions 0 to `partitions` - 1 evenly.
    *
    * The work must end once `lock.signal` aborts: for a handover, a revocation, or as early before the end of
-   * the lease as with `lead`. The partition moves only after that, or when the lease has expired, and gets a
-   * higher `lock.token`. Work that ends or throws by itself starts again after 1 s, under the same hold. The
-   * call outlasts losses and outages, and emits them and the work's errors as a DlmWarning.
+   * the lease as with `lead`. Pass `lock.ioSignal` to its I/O, so that a handover lets a step finish. The partition
+   * moves only after the work has ended, or when the lease has expired, and gets a higher `lock.token`.
+   *
+   * Work that ends by itself starts again after 1 s, under the same hold. While it throws, that pause doubles up to a
+   * quarter of the TTL. The worker leaves its share to the others while its work on a lost partition hangs, or if
+   * all its work keeps failing and theirs does not. The call outlasts losses and outages, and emits them and the
+   * work's errors as a DlmWarning.
    *
    * The call settles only after all its work has. It resolves once `signal` has aborted. It rejects with
    * LockLostError after `close`, and with any error that repeating cannot cure: AccessDeniedError unless the
    * token has only expired, TlsError, ClusterMismatchError, ServerTooOldError, or InvalidArgumentError, as for
    * another number of partitions.
    */
-  async divide(name: string, options: DivideOptions, work: (partition: number, lock: PartitionLock) => unknown): Promise<void> {
-    this.#check([name], options, ["partitions", "ttlMs", "signal"]);
-    const { partitions, ttlMs, signal } = options;
+  async divide(name: string, options: DivideOptions, work: (partition: number, lock: FleetLock) => unknown): Promise<void> {
+    this.#check([name], options, ["partitions", ...WORKER_OPTIONS]);
+    const { partitions } = options;
     const valid = Number.isInteger(partitions) && partitions >= 1 && partitions <= MOST_PARTITIONS;
     check(valid, `partitions must be an integer from 1 to ${MOST_PARTITIONS}, not ${inspect(partitions)}`);
     check(typeof work === "function", "the work is missing");
-    await new Worker(this.#backend, name, partitions, ttlMs, work).run(signal);
+    await this.#serve(new Worker(this.#backend, name, partitions, options, ({ number }, lock) => work(number, lock)));
+  }
+
+  /**
+   * Like `divide`, but the partitions are the slots in service of the pool `NAME/partitions`, which `dlm pools` can
+   * change while the fleet runs. Disabling a slot stops its work as a handover does. Rejects with NotFoundError if
+   * there is no such pool.
+   */
+  async dividePool(name: string, options: WorkerOptions, work: (slot: PartitionSlot, lock: FleetLock) => unknown): Promise<void> {
+    this.#check([name], options, WORKER_OPTIONS);
+    check(typeof work === "function", "the work is missing");
+    await this.#serve(new Worker(this.#backend, name, undefined, options, work));
+  }
+
+  async #serve(worker: Worker): Promise<void> {
+    this.#workers.add(worker);
+    await worker.run().finally(() => this.#workers.delete(worker));
+  }
+
+  /** Describes this client's oldest running call of `divide` or `dividePool` for a fleet. It makes no request, so it suits a readiness probe. */
+  workerStatus(name: string): WorkerStatus {
+    checkName(name);
+    const worker = this.#workers.values().find((worker) => worker.name === name);
+    return worker?.status() ?? { state: "stopped", ready: false, partitions: [] };
   }
 
   /** Yields the leader of an election, or null if there is none, and then each change. A slow reader may skip states. */

@@ -72,13 +72,18 @@ export interface TryOptions extends Omit<LockOptions, "ifAvailable"> {
   ifAvailable: boolean;
 }
 
-export interface DivideOptions {
-  /** How many partitions there are. All workers must agree, so stop the fleet to change the number. */
-  partitions: number;
+export interface WorkerOptions {
   /** How long the partitions outlive this process. Default: the cluster's, normally 30,000. */
   ttlMs?: number;
+  /** How long work may take to finish its step in a planned stop, before `lock.ioSignal` aborts. It may be 0. Default: 5,000. */
+  graceMs?: number;
   /** Makes the worker leave the fleet. */
   signal?: AbortSignal;
+}
+
+export interface DivideOptions extends WorkerOptions {
+  /** How many partitions there are. All workers must agree, so stop the fleet to change the number. */
+  partitions: number;
 }
 
 export interface ObserveOptions {

@@ -14,6 +14,7 @@ const PAGE = 1000; // files
 export interface Queries {
   lookup(name: string, signal: AbortSignal): Promise<LockState>;
   check(name: string, token: bigint, signal: AbortSignal): Promise<boolean>;
+  slotsInService(pool: string, signal: AbortSignal): Promise<number[]>;
   files(prefix: string, signal: AbortSignal): AsyncIterable<StoredFile> | Iterable<StoredFile>;
   read(file: string, offset: number, signal: AbortSignal): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }
@@ -30,6 +31,12 @@ export interface ListedLock {
   waiters: Party[];
   more?: boolean;
   delay_seconds?: number;
+}
+
+interface ListedPool {
+  size: number;
+  disabled: { slot: number }[];
+  vacant?: number[];
 }
 
 interface FilePage {
@@ -75,6 +82,12 @@ export class ClusterQueries implements Queries {
   async check(name: string, token: bigint, signal: AbortSignal): Promise<boolean> {
     const query = { path: pathOf("locks", name, "check"), body: { token: String(token) }, signature: "current" };
     return (await this.#ask<{ current: boolean }>(query, signal)).current;
+  }
+
+  async slotsInService(pool: string, signal: AbortSignal): Promise<number[]> {
+    const { size, disabled, vacant = [] } = await this.#ask<ListedPool>({ path: pathOf("pools", pool), signature: "in_service" }, signal);
+    const out = new Set([...disabled.map(({ slot }) => slot), ...vacant]);
+    return [...Array(size).keys()].filter((slot) => !out.has(slot));
   }
 
   async *files(prefix: string, signal: AbortSignal): AsyncGenerator<StoredFile> {

@@ -278,6 +278,7 @@ export class Sending {
     } catch (error) {
       return void this.#failed(answer, error as DlmError, time);
     }
+    copy.server.failure = undefined;
     if (copy.server !== this.#first) {
       if (!this.query.aside) this.cluster.preferred = copy.server;
     } else if (this.route.failures.size === 0 && !this.query.takes) {
@@ -347,6 +348,7 @@ export class Sending {
     if (!copy.isAnswered()) this.#hedge = Math.min(1.5 * this.#hedge, LONGEST_HEDGE);
     copy.abort();
     this.route.failures.set(server, error);
+    server.failure = error;
     if (error instanceof InvalidArgumentError || neverConnected(copy.error)) this.route.unrefused--;
     if (!copy.status) server.retire((other) => other.isIdle()); // whatever broke this connection has probably broken those too
     if (!(error instanceof UnavailableError)) {

@@ -15,6 +15,8 @@ const FAMILY_TIMEOUT = 1000; // Node's 500 ms for each of a name's addresses can
 const LOOKUP_PATIENCE = 200; // if there is an earlier result
 
 export class Server {
+  /** Why its latest request has failed, if it has. */
+  failure?: DlmError;
   readonly #host: string;
   readonly #headers: string;
   readonly #connections = new Set<Connection>(); // the oldest idle one is used, so that a surplus closes

@@ -1,81 +1,118 @@
 /**
- * The decisions of one worker of a fleet. It has no clock, timer or I/O, so a test can draw its inputs.
+ * The partitions of one worker ("Partitions" in docs/protocol.md). Each goes through these phases:
  *
- * Workers in all languages follow one convention, which docs/protocol.md describes.
+ *     waiting ──► running ──► stopping ──► aborted ──► overdue
+ *                  ▲   ▼
+ *                 pausing
+ *
+ * It waits only while work under an earlier hold runs. It is released once it is given up and its work has returned.
  */
+
+import { Health } from "./health.js";
+import type { PartitionState } from "./status.js";
 
 export const PAUSE = 1000; // before anything that has ended or failed is repeated
 export const MOST_WAITING = 64; // acquires, so that the session's window has room for the application's own
 
-const LOOKUP_GAP = 250;
-const WATCHED_INTERVAL = 5000; // a watch can hang
-const UNWATCHED_INTERVAL = 1000;
-
-/**
- * Returns how many partitions a member is due, or nothing if its token is not among the members.
- * The oldest members get the remainder. So a join raises nobody's share, and a leave lowers nobody's.
- */
-export function shareOf(partitions: number, members: readonly bigint[], own: bigint): number | undefined {
-  if (!members.includes(own)) return undefined;
-  const rank = members.filter((token) => token < own).length;
-  return Math.floor((partitions + members.length - 1 - rank) / members.length);
-}
-
-/** `H` is an acquire of one partition, and later its hold. None of these may call the Share before it has returned. */
-export interface Effects<H> {
+/** `H` is an acquire, and later its hold. None of these may call back before it has returned. */
+export interface ShareEffects<H> {
   /** Begins an acquire of any partition. `onGrant` or `onLoss` follows, unless it is released. */
   ask(): H;
   /** Cancels an acquire, or releases its hold. */
   release(hold: H): void;
+  setValue(hold: H, value: string): void;
   /** `onReturn` follows. */
   startWork(partition: number, hold: H): void;
-  stopWork(partition: number, hold: H): void;
+  stopWork(hold: H): void;
+  abortWork(hold: H): void;
   /** The partition's work starts only when that under an earlier hold has returned. */
   reportDelay(partition: number): void;
+  /** Sets a timer, and returns a function that cancels it. Work may wait for an `awaited` one. */
+  at(moment: number, awaited: boolean, action: (now: number) => void): () => void;
 }
 
-/** The partitions of one worker. Call `advance` after each change, and at the moment that it returns. */
+/** One grant of a partition. */
+export interface Partition<H> {
+  readonly number: number;
+  readonly hold: H;
+  /** How many grants came before it. */
+  readonly serial: number;
+  readonly ttl: number;
+  phase: "waiting" | "running" | "pausing" | "stopping" | "aborted" | "overdue";
+  lost: boolean;
+  value: "" | "failing" | "hung";
+  lastError?: unknown;
+  cancelTimer?: () => void;
+}
+
+/** Call `advance` after each event and timer, and at the moment that it returns. */
 export class Share<H> {
   due = 0;
+  grants = 0;
+  readonly health = new Health();
   readonly #waiting = new Set<H>(); // oldest first
-  readonly #held = new Map<number, H>(); // by partition, oldest first; without those whose work has to stop
-  readonly #partitions = new Map<H, number>(); // of those
-  readonly #working = new Map<number, H>(); // by partition: the hold under which work runs, even a lost one
-  readonly #restarts = new Map<number, number>(); // by partition, earliest first
+  readonly #held = new Map<number, Partition<H>>(); // oldest first; without those whose work has to stop
+  readonly #working = new Map<number, Partition<H>>(); // those whose work runs, even lost ones
+  readonly #byHold = new Map<H, Partition<H>>(); // of both
   #asksFrom = -Infinity;
 
-  constructor(private readonly effects: Effects<H>) {}
+  constructor(
+    private readonly effects: ShareEffects<H>,
+    private readonly grace: number,
+  ) {}
 
   isWorking(): boolean {
     return this.#working.size > 0;
   }
 
-  onGrant(hold: H, partition: number): void {
+  /** Returns the latest grant of each partition, by number. */
+  partitions(): Partition<H>[] {
+    return [...new Map([...this.#working, ...this.#held]).values()].sort((a, b) => a.number - b.number);
+  }
+
+  stateOf({ number, phase }: Partition<H>): PartitionState {
+    if (phase === "overdue") return "hung";
+    if (phase === "stopping" || phase === "aborted") return "stopping";
+    if (phase === "waiting") return "waiting";
+    return this.health.failures(number) > 0 ? "failing" : "running";
+  }
+
+  onGrant(hold: H, number: number, ttl: number, now: number): void {
     if (!this.#waiting.delete(hold)) return; // the grant has raced with the cancellation
-    if (this.#held.has(partition)) this.#giveUp(partition); // the earlier hold has ended unnoticed
-    this.#held.set(partition, hold);
-    this.#partitions.set(hold, partition);
-    this.#start(partition);
+    const earlier = this.#held.get(number) ?? this.#working.get(number);
+    if (earlier) this.#lose(earlier, now); // its hold may have ended unnoticed
+    const partition: Partition<H> = { number, hold, serial: this.grants++, ttl, phase: "waiting", lost: false, value: "" };
+    this.#held.set(number, partition);
+    this.#byHold.set(hold, partition);
+    this.health.onHealthy(number, now);
+    if (this.#working.has(number)) this.effects.reportDelay(number);
+    else this.#start(partition, now);
   }
 
   /** An acquire has failed, or a hold is lost. */
   onLoss(hold: H, now: number): void {
-    const partition = this.#partitions.get(hold);
-    if (partition !== undefined) this.#giveUp(partition);
+    const partition = this.#byHold.get(hold);
+    if (partition) this.#lose(partition, now);
     else if (this.#waiting.delete(hold)) this.effects.release(hold);
     else return;
     this.#asksFrom = now + PAUSE;
   }
 
-  onReturn(partition: number, now: number): void {
-    const hold = this.#working.get(partition)!;
-    this.#working.delete(partition);
-    if (this.#partitions.has(hold)) {
-      this.#restarts.set(partition, now + PAUSE);
-      return;
+  onReturn(number: number, now: number, failure?: { error: unknown }): void {
+    const partition = this.#working.get(number)!;
+    this.#working.delete(number);
+    if (partition.phase === "running") return this.#pause(partition, now, failure);
+    this.health.hung.delete(number);
+    this.#release(partition);
+    const later = this.#held.get(number); // it was granted again while this work outlived its lease
+    if (later) this.#start(later, now);
+  }
+
+  /** Gives up the slots that a lookup found out of service. It began after `grants` grants, and says nothing of later ones. */
+  keepOnly(inService: ReadonlySet<number>, grants: number, now: number): void {
+    for (const partition of this.#held.values()) {
+      if (partition.serial < grants && !inService.has(partition.number)) this.#giveUp(partition, now);
     }
-    this.effects.release(hold);
-    if (this.#held.has(partition)) this.#start(partition); // it was granted again while this work outlived its lease
   }
 
   /** Does what is due, and returns when more will be. */
@@ -84,8 +121,10 @@ export class Share<H> {
       this.#waiting.delete(hold);
       this.effects.release(hold);
     }
-    for (const partition of this.#surplusOf(this.#held.keys())) this.#giveUp(partition);
-    return Math.min(this.#ask(now), this.#restart(now));
+    for (const partition of this.#surplusOf(this.#held.values())) this.#giveUp(partition, now);
+    if (now < this.#asksFrom) return this.#asksFrom;
+    while (this.#missing() > 0 && this.#waiting.size < MOST_WAITING) this.#waiting.add(this.effects.ask());
+    return Infinity;
   }
 
   #missing(): number {
@@ -97,63 +136,76 @@ export class Share<H> {
     return this.#missing() < 0 ? [...items].slice(this.#missing()).reverse() : [];
   }
 
-  #ask(now: number): number {
-    if (now < this.#asksFrom) return this.#asksFrom;
-    while (this.#missing() > 0 && this.#waiting.size < MOST_WAITING) this.#waiting.add(this.effects.ask());
-    return Infinity;
+  /** It ends the timer of the previous phase. */
+  #enter(partition: Partition<H>, phase: Partition<H>["phase"]): void {
+    partition.cancelTimer?.();
+    [partition.phase, partition.cancelTimer] = [phase, undefined];
   }
 
-  #restart(now: number): number {
-    for (const [partition, moment] of this.#restarts) {
-      if (now < moment) return moment;
-      this.#restarts.delete(partition);
-      this.#start(partition);
+  #start(partition: Partition<H>, now: number): void {
+    const { number, hold, ttl } = partition;
+    this.#enter(partition, "running");
+    this.#working.set(number, partition);
+    this.effects.startWork(number, hold);
+    if (this.health.failures(number) > 0) partition.cancelTimer = this.effects.at(now + ttl, false, (later) => this.#endSeries(partition, later));
+  }
+
+  #pause(partition: Partition<H>, now: number, failure?: { error: unknown }): void {
+    const { number, ttl } = partition;
+    if (failure) {
+      partition.lastError = failure.error;
+      this.health.onFailure(number, ttl, now);
+      if (this.health.keepsFailing(number)) this.#setValue(partition, "failing");
+    } else {
+      this.#endSeries(partition, now);
     }
-    return Infinity;
+    const pause = failure ? Math.min(PAUSE * 2 ** (this.health.failures(number) - 1), ttl / 4) : PAUSE;
+    this.#enter(partition, "pausing");
+    partition.cancelTimer = this.effects.at(now + pause, true, (later) => this.#start(partition, later));
   }
 
-  #start(partition: number): void {
-    if (this.#working.has(partition)) return this.effects.reportDelay(partition);
-    const hold = this.#held.get(partition)!;
-    this.#working.set(partition, hold);
-    this.effects.startWork(partition, hold);
+  #endSeries(partition: Partition<H>, now: number): void {
+    this.health.onHealthy(partition.number, now);
+    this.#setValue(partition, "");
   }
 
-  #giveUp(partition: number): void {
-    const hold = this.#held.get(partition)!;
-    this.#held.delete(partition);
-    this.#partitions.delete(hold);
-    this.#restarts.delete(partition);
-    if (this.#working.get(partition) === hold) this.effects.stopWork(partition, hold);
-    else this.effects.release(hold);
-  }
-}
-
-/** When a member looks the members up. One lookup runs at a time, so none overrides a newer one. */
-export class Lookups {
-  #began = -Infinity;
-  #ended = -Infinity;
-  #running = false;
-  #changed = false;
-  #failed = false;
-
-  onChange(): void {
-    this.#changed = true;
+  #giveUp(partition: Partition<H>, now: number): void {
+    this.#held.delete(partition.number);
+    this.health.onGivenUp(partition.number, now);
+    if (partition.phase !== "running") return this.#release(partition);
+    this.#enter(partition, "stopping");
+    this.effects.stopWork(partition.hold);
+    if (this.grace === 0) this.#abort(partition, now);
+    else partition.cancelTimer = this.effects.at(now + this.grace, true, (later) => this.#abort(partition, later));
   }
 
-  onBegin(now: number): void {
-    [this.#began, this.#running, this.#changed] = [now, true, false];
+  #lose(partition: Partition<H>, now: number): void {
+    partition.lost = true;
+    if (this.#held.get(partition.number) === partition) this.#giveUp(partition, now);
+    if (partition.phase === "stopping") this.#abort(partition, now);
+    if (partition.phase === "overdue") this.#reportOverdue(partition);
   }
 
-  onEnd(now: number, failed: boolean): void {
-    [this.#ended, this.#running, this.#failed] = [now, false, failed];
+  #abort(partition: Partition<H>, now: number): void {
+    this.#enter(partition, "aborted");
+    this.effects.abortWork(partition.hold);
+    partition.cancelTimer = this.effects.at(now + Math.max(this.grace, PAUSE), true, () => this.#reportOverdue(partition));
   }
 
-  /** The intervals count from the end of a lookup, so that a slow cluster gets fewer. */
-  next(watched: boolean): number {
-    if (this.#running) return Infinity;
-    if (this.#failed) return this.#ended + PAUSE;
-    if (this.#changed) return this.#began + LOOKUP_GAP;
-    return this.#ended + (watched ? WATCHED_INTERVAL : UNWATCHED_INTERVAL);
+  #reportOverdue(partition: Partition<H>): void {
+    this.#enter(partition, "overdue");
+    if (partition.lost) this.health.hung.add(partition.number);
+    else this.#setValue(partition, "hung");
+  }
+
+  #setValue(partition: Partition<H>, value: Partition<H>["value"]): void {
+    if (value !== partition.value) this.effects.setValue(partition.hold, value);
+    partition.value = value;
+  }
+
+  #release(partition: Partition<H>): void {
+    partition.cancelTimer?.();
+    this.#byHold.delete(partition.hold);
+    this.effects.release(partition.hold);
   }
 }

@@ -11,6 +11,9 @@ export interface Slot {
   readonly dirty: boolean;
 }
 
+/** The slot that work in a pool's fleet gets. In a pool without names, it has an empty name and no attributes. */
+export type PartitionSlot = Omit<Slot, "dirty">;
+
 export interface Term {
   readonly key: string;
   readonly operator: "=" | "!=" | ">=" | "<";

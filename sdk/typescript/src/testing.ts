@@ -10,7 +10,6 @@ import { Limit, TRUST } from "./lease.js";
 import { type Leader, leaderOf, type Leaders, same } from "./observer.js";
 import { type Queries, withAge, withDelay } from "./queries.js";
 import { check, checkName, MOST_POOL_SLOTS } from "./request.js";
-import { PAUSE } from "./share.js";
 import { matches, parseSelector, type Term } from "./slots.js";
 import type { Holder, LockState, StoredFile, Waiter } from "./state.js";
 import type { Watch, Watcher } from "./watch.js";
@@ -35,6 +34,7 @@ class Claim implements Grant {
   readonly revoked = new Set<Lock>();
   /** Whether it only waits for the end of its minimum hold time. */
   kept = false;
+  #value: string;
   #since: number; // when it began to wait, and later when it was granted
 
   constructor(
@@ -43,6 +43,7 @@ class Claim implements Grant {
     readonly label: string,
   ) {
     this.#since = table.now();
+    this.#value = hold.request.firstValue ?? hold.request.fields.value ?? "";
     this.weight = hold.request.fields.weight ?? 1;
     this.permits = hold.request.fields.pool ? MOST_POOL_SLOTS : hold.request.fields.permits;
     this.terms = hold.request.fields.selector ? parseSelector(hold.request.fields.selector) : [];
@@ -85,6 +86,13 @@ class Claim implements Grant {
   extend(limitMs: number): Promise<Limit> {
     this.table.checkAvailable();
     return Promise.resolve(this.#limitOf(limitMs));
+  }
+
+  setValue(value: string): Promise<void> {
+    this.table.checkAvailable();
+    this.#value = value;
+    for (const lock of this.locks) lock.tellWatchers();
+    return Promise.resolve();
   }
 
   #limitOf(ms: number): Limit {
@@ -147,7 +155,7 @@ class Claim implements Grant {
 
   asHolderOf(lock: Lock, now: number = this.table.now()): Holder {
     const { token, slots } = this.hold.parts[this.locks.indexOf(lock)]!;
-    const value = this.hold.request.fields.value ?? "";
+    const value = this.#value;
     return Object.assign(this.asWaiter(now), { token, value, slots: [...slots], revoked: this.revoked.has(lock), kept: this.kept });
   }
 
@@ -204,18 +212,18 @@ class Pool {
     return this.inventory?.slots.map(({ number }) => number) ?? [...Array(this.size).keys()];
   }
 
-  #inService(below: number): number[] {
+  inService(below = this.size): number[] {
     return this.numbers().filter((slot) => slot < below && !this.disabled.has(slot));
   }
 
   isPaused(): boolean {
-    return this.#inService(this.size).length === 0;
+    return this.inService().length === 0;
   }
 
   free(below = this.size): number[] {
     const taken = new Uint8Array(this.size);
     for (const [first, end] of this.lock.taken()) taken.fill(1, first, end);
-    return this.#inService(below).filter((slot) => !taken[slot]);
+    return this.inService(below).filter((slot) => !taken[slot]);
   }
 
   /** Returns the named slots that a shared claim allows, also the disabled ones. */
@@ -285,7 +293,7 @@ class Pool {
       return weight <= length ? undefined : otherPermits(`the acquire needs ${weight} slots, but "${name}" has ${length} that match`);
     }
     if (terms.length > 0) return otherPermits(`the slots of "${name}" have no names to select; the fake's applyInventory adds them`);
-    const usable = this.#inService(permits).length;
+    const usable = this.inService(permits).length;
     if (weight <= usable || this.isPaused()) return undefined;
     return otherPermits(`the acquire needs ${weight} slots, but "${name}" has ${usable} in service for it`);
   }
@@ -319,6 +327,7 @@ class Lock {
     const rejected = this.waiters.filter((claim) => this.conflict(claim));
     for (const claim of rejected) claim.hold.fail(this.conflict(claim));
     this.table.serve([this]);
+    this.tellWatchers();
     return rejected.length;
   }
 
@@ -469,6 +478,12 @@ class FakeBackend extends Backend implements Queries {
     return Promise.resolve(this.table.lock(name).current().some((holder) => holder.token === token));
   }
 
+  slotsInService(name: string): Promise<number[]> {
+    if (!this.table.available) return Promise.reject(outage());
+    const { pool } = this.table.lock(name);
+    return pool ? Promise.resolve(pool.inService()) : Promise.reject(noPool(name));
+  }
+
   files(prefix: string): StoredFile[] {
     this.table.checkAvailable();
     const all = [...this.table.files].map(([name, { lock, content }]) => ({ name, lock, length: content.length }));
@@ -490,16 +505,31 @@ class FakeBackend extends Backend implements Queries {
   }
 
   watch(name: string, watcher: Watcher): Watch {
-    const { watchers } = this.table.lock(name);
+    const { table } = this;
+    const { watchers } = table.lock(name);
     watcher.signal.addEventListener("abort", () => watchers.delete(watcher));
-    return { live: true, start: () => watchers.add(watcher).has(watcher) };
+    return {
+      get live() {
+        return table.available;
+      },
+      start: () => watchers.add(watcher).has(watcher),
+    };
   }
 
   /** Fake timers control it. A test may wait for the end of a pause, but a worker at rest keeps no process running. */
-  override after(delay: number, action: () => void): () => void {
-    const timer = setTimeout(action, Math.ceil(delay));
-    if (Math.round(delay) > PAUSE) timer.unref?.();
+  after(delay: number, action: () => void, awaited = false): () => void {
+    const timer = setTimeout(action, Math.max(0, Math.ceil(delay)));
+    if (!awaited) timer.unref?.();
     return () => clearTimeout(timer);
+  }
+
+  /** An outage fails the waiters, and any other hold without a grant is in the queue. */
+  isQueued(hold: Hold): boolean {
+    return !hold.ended;
+  }
+
+  outage(): UnavailableError {
+    return outage();
   }
 
   override keepRunning(): () => void {
@@ -637,8 +667,7 @@ export class Fake {
   enableSlot(name: string, slot: number): number {
     const { disabled, inventory } = this.#poolOf(name, slot);
     if (disabled.delete(slot)) inventory?.mark([slot], { dirty: true });
-    this.#table.serve([this.#table.lock(name)]);
-    return 0;
+    return this.#table.lock(name).reviseQueue();
   }
 
   /** Removes a pool. Throws InvalidArgumentError while it has holders or waiters. */
@@ -647,6 +676,7 @@ export class Fake {
     const users = lock.holders.length + lock.waiters.length;
     if (lock.pool && users > 0) throw new InvalidArgumentError(`the pool "${name}" is in use`, "in_use");
     lock.pool = undefined;
+    lock.tellWatchers();
   }
 
   /** Returns the labels of the clients that have the lock. */

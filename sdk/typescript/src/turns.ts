@@ -8,7 +8,7 @@ export class Turns {
   constructor(private readonly most: number) {}
 
   /** Throws the signal's reason if it aborts before the turn has come. */
-  async take<T>(action: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  async take<T>(action: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const [turn, mustWait] = [new Alarm(), this.#running.size >= this.most];
     (mustWait ? this.#waiting : this.#running).add(turn);
     try {

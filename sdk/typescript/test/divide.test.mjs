@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { AccessDeniedError, Client } from "dlm-client";
 import { Fake } from "dlm-client/testing";
-import { eventually, realServer } from "./harness.mjs";
+import { eventually, FEATURES, proxyTo, README, realServer } from "./harness.mjs";
 import { Site } from "./oidc.mjs";
 
 let skipped = 0;
@@ -19,6 +19,7 @@ Date.now = () => realNow() + skipped;
 const warnings = [];
 process.removeAllListeners("warning").on("warning", (warning) => warnings.push(warning));
 const failures = () => warnings.filter(({ message }) => message.endsWith("failed"));
+const warned = (pattern) => warnings.some(({ message }) => pattern.test(message));
 
 const server = await realServer();
 const real = { client: (label) => new Client({ servers: server.address, label }) };
@@ -43,8 +44,10 @@ class Fleet {
 
   join(label, options) {
     const [client, controller] = [this.world.client(label), new AbortController()];
-    const all = { partitions: this.partitions, signal: controller.signal, ...options };
-    const call = client.divide(this.name, all, (partition, lock) => this.#work({ label, partition, lock }));
+    const [{ name, partitions }, all] = [this, { signal: controller.signal, ...options }];
+    const call = partitions
+      ? client.divide(name, { partitions, ...all }, (partition, lock) => this.#work({ label, partition, lock }))
+      : client.dividePool(name, all, (slot, lock) => this.#work({ label, partition: slot.number, slot, lock }));
     const leave = () => {
       controller.abort();
       return call;
@@ -101,6 +104,201 @@ for (const [where, world] of Object.entries({ "the fake": new Fake(), "a server"
   });
 }
 
+const fake = new Fake();
+const worlds = {
+  "the fake": {
+    client: (label) => fake.client(label),
+    revoke: (name) => fake.revoke(name),
+    expire: (name, { partition }) => fake.lose(name, { slot: partition }),
+    apply: (name, inventory) => fake.applyInventory(name, inventory),
+    disable: (name, slot) => fake.disableSlot(name, slot),
+    resize: (name, size) => fake.setPool(name, size),
+  },
+  "a server": {
+    ...real,
+    revoke: (name) => server.dlm("revoke", name),
+    expire: (name, { lock }) => server.dlm("revoke", name, "--token", String(lock.token), "--now"),
+    apply: (name, slots) => changePool(name, "apply", { inventory: Object.entries(slots).map(([name, attributes]) => ({ name, attributes })) }),
+    disable: (name, slot) => changePool(name, "disable", { slot }),
+    resize: (name, size) => changePool(name, "set", { size }),
+  },
+};
+
+async function changePool(name, action, change) {
+  const request = { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(change) };
+  const response = await fetch(`http://${server.address}/v1/pools/${encodeURIComponent(name)}/${action}`, request);
+  assert(response.ok, await response.text());
+}
+
+const valuesOf = async (client, name) => (await client.lookup(name)).holders.map(({ value }) => value);
+const stateOf = ({ client }, { name }) => client.workerStatus(name).state;
+
+for (const [where, world] of Object.entries(worlds)) {
+  const needsValues = { skip: where === "a server" && !FEATURES.includes("batch_value") && "its batches cannot set a value" };
+
+  test(`a planned stop leaves the hold valid until a loss on ${where}`, async (t) => {
+    const fleet = new Fleet(t, world, "planned", 1);
+    const a = fleet.join("a", { graceMs: 600_000, ttlMs: 12_000 });
+    await fleet.expect(1, { a: 1 });
+    const [{ lock }] = fleet.running;
+    fleet.stuck.add("a");
+    void a.leave();
+    assert.deepEqual([lock.signal.reason.reason, lock.ioSignal.aborted, lock.held()], ["handed_over", false, true]);
+    const partitions = [{ number: 0, name: "", token: lock.token, state: "stopping", lastError: undefined }];
+    assert.deepEqual(a.client.workerStatus("planned"), { state: "stopped", ready: false, error: undefined, partitions });
+    const aborted = once(lock.ioSignal, "abort");
+    world.revoke("planned/partitions");
+    await eventually(() => lock.ioSignal.aborted);
+    await aborted;
+    assert.deepEqual([lock.ioSignal.reason.reason, lock.held()], ["lock_revoked", false]);
+  });
+
+  test(`work that outlasts the grace is aborted, and keeps its partition on ${where}`, needsValues, async (t) => {
+    const fleet = new Fleet(t, world, "overdue", 1);
+    const a = fleet.join("a", { graceMs: 50 });
+    await fleet.expect(1, { a: 1 });
+    const [{ lock }] = fleet.running;
+    fleet.stuck.add("a");
+    void a.leave();
+    await eventually(async () => (await valuesOf(a.client, "overdue/partitions")).join() === "hung");
+    assert.deepEqual([lock.ioSignal.reason.reason, lock.held()], ["handed_over", false]);
+    assert(await a.client.check(lock.name, lock.token));
+  });
+
+  test(`a hung worker leaves its share to a healthy one on ${where}`, needsValues, async (t) => {
+    const fleet = new Fleet(t, world, "hung", 2);
+    const a = fleet.join("a", { graceMs: 0, ttlMs: 12_000 });
+    await fleet.expect(2, { a: 2 });
+    const b = fleet.join("b");
+    await fleet.expect(1, { a: 1, b: 1 });
+    const run = [...fleet.running].find(({ label }) => label === "a");
+    fleet.stuck.add("a");
+    fleet.running.delete(run); // an operator has decided that it may overlap
+    world.expire("hung/partitions", run);
+    await fleet.expect(1, { b: 2 });
+    const { state, ready, error, partitions } = a.client.workerStatus("hung");
+    assert.deepEqual([state, ready, partitions.map(({ state }) => state), stateOf(b, fleet)], ["unwell", false, ["hung"], "joined"]);
+    assert.match(error.message, /partition 0 has not returned/);
+    assert(warned(/"hung" is unwell/));
+    assert.match((await valuesOf(a.client, "hung/members"))[0], /^seen=\d+ unwell=hung$/);
+    fleet.stuck.clear();
+    await fleet.expect(1, { a: 1, b: 1 });
+  });
+
+  test(`a fleet follows its pool on ${where}`, async (t) => {
+    const fleet = new Fleet(t, world, "tenants");
+    await assert.rejects(fleet.join("early").call, { name: "NotFoundError", message: /define "tenants\/partitions" with dlm pools/ });
+    await world.apply("tenants/partitions", { acme: { plan: "gold" } });
+    const a = fleet.join("a");
+    await fleet.expect(1, { a: 1 });
+    assert.deepEqual([...fleet.running][0].slot, { number: 0, name: "acme", attributes: { plan: "gold" } });
+    const b = fleet.join("b");
+    await eventually(() => stateOf(b, fleet) === "standing_by");
+    await world.apply("tenants/partitions", { acme: { plan: "gold" }, bolt: {} });
+    await fleet.expect(1, { a: 1, b: 1 });
+    assert.deepEqual([a, b].map(({ client }) => client.workerStatus("tenants").partitions[0].name), ["acme", "bolt"]);
+    await world.disable("tenants/partitions", 1);
+    await fleet.expect(0, { a: 1 });
+  });
+
+  test(`a pool without names can shrink and pause on ${where}`, async (t) => {
+    const fleet = new Fleet(t, world, "plain");
+    await world.resize("plain/partitions", 3);
+    fleet.join("a");
+    await fleet.expect(3, { a: 3 });
+    await world.resize("plain/partitions", 1);
+    await fleet.expect(0, { a: 1 });
+    assert.deepEqual([...fleet.running][0].slot, { number: 0, name: "", attributes: {} });
+    await world.resize("plain/partitions", 0);
+    await fleet.expect(0, {});
+  });
+}
+
+test("a worker whose work all fails leaves its share to a healthy one, and publishes no error", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
+  const [fake, controller] = [new Fake(), new AbortController()];
+  const [a, b, options] = [fake.client("a"), fake.client("b"), { partitions: 4, signal: controller.signal }];
+  const fault = new Error("password=secret");
+  const calls = [a.divide("sick", options, () => Promise.reject(fault)), b.divide("sick", options, (_, { signal }) => once(signal, "abort"))];
+  const pass = async (seconds) => {
+    for (let step = 0; step < 10 * seconds; step++) t.mock.timers.tick(await nextTurn(100));
+  };
+  await pass(20);
+  assert.deepEqual(a.workerStatus("sick").partitions.map(({ state, lastError }) => [state, lastError]), Array(2).fill(["failing", fault]));
+  assert.match((await valuesOf(a, "sick/members")).join(), /^seen=\d+ work=failing,seen=\d+$/);
+  await pass(30);
+  assert.deepEqual([fake.holders("sick/partitions"), a.workerStatus("sick").state], [Array(4).fill("b"), "unwell"]);
+  controller.abort();
+  await Promise.all(calls);
+  assert.deepEqual(a.workerStatus("sick"), { state: "stopped", ready: false, partitions: [] });
+});
+
+test("a member and a spare worker know of an outage, and of its end", async (t) => {
+  const own = await realServer();
+  const fleet = new Fleet(t, { client: (label) => new Client({ servers: own.address, label }) }, "frozen", 1);
+  const a = fleet.join("a");
+  assert.equal(stateOf(a, fleet), "cut_off");
+  await fleet.expect(1, { a: 1 });
+  const b = fleet.join("b");
+  const states = () => [a, b].map((worker) => stateOf(worker, fleet)).join();
+  await eventually(() => states() === "joined,standing_by");
+  own.signal("SIGSTOP");
+  await eventually(() => states() === "cut_off,cut_off").finally(() => own.signal("SIGCONT"));
+  await eventually(() => states().split(",").sort().join() === "joined,standing_by");
+});
+
+test("a worker without a server names the address and the cause", async (t) => {
+  const servers = await proxyTo(t, server, () => ({ status: 502, body: "no backend" }));
+  const fleet = new Fleet(t, { client: () => new Client({ servers }) }, "nowhere", 1);
+  fleet.join("a");
+  await eventually(() => warned(new RegExp(`"nowhere" is cut off .*${servers}: .*no backend`)));
+});
+
+test("on a server that cannot change values, workers have none, and still divide", async (t) => {
+  const servers = await proxyTo(t, server, async ({ path, forward }) => {
+    if (path.startsWith("/v1/watch")) return { status: 502 };
+    const { status, body } = await forward();
+    return { status, body: String(body).replace('"batch_value"', '"other"') };
+  });
+  const fleet = new Fleet(t, { client: (label) => new Client({ servers, label }) }, "old", 2);
+  const a = fleet.join("a");
+  await fleet.expect(2, { a: 2 });
+  const b = fleet.join("b");
+  await fleet.expect(1, { a: 1, b: 1 });
+  assert.deepEqual(await valuesOf(a.client, "old/members"), ["", ""]);
+  await Promise.all([a.leave(), b.leave()]);
+});
+
+test("outside a fleet, the signal for I/O is the lock's signal", async () => {
+  const client = new Fake().client();
+  for (const lock of [await client.acquire("a"), await client.acquireAll(["b", "c"])]) assert.equal(lock.ioSignal, lock.signal);
+});
+
+test("the README's relay doubles no message in a rolling restart", async (t) => {
+  const source = [...README.matchAll(/```js\n(.*?)\n```/gs)].find((match) => match[1].includes("function relay"))[1];
+  const relayOf = new Function("client", source.replace("export", "return"));
+  const [fake, positions, sent] = [new Fake(), Array(64).fill(0), []];
+  const outbox = {
+    next: (partition, io) => sleep(1, { partition, position: positions[partition] }, io),
+    send: (message, io) => sleep(20, sent.push(JSON.stringify(message)), io),
+    markSent: async ({ partition }, _, io) => (positions[partition] += await sleep(1, 1, io)),
+  };
+  const start = (label) => {
+    const controller = new AbortController();
+    t.after(() => controller.abort());
+    return { controller, call: relayOf(fake.client(label))(outbox, controller.signal) };
+  };
+  let previous;
+  for (const label of ["a", "b", "c"]) {
+    const [next, before] = [start(label), positions[0]];
+    await eventually(() => fake.holders("outbox/partitions").includes(label) && positions[0] > before);
+    previous?.controller.abort();
+    await previous?.call;
+    previous = next;
+  }
+  assert.equal(new Set(sent).size, sent.length);
+});
+
 test("the fleets of one client are independent", async (t) => {
   const client = new Fake().client("a");
   const world = { client: () => client };
@@ -139,7 +337,7 @@ test("a leave ends the membership first, and waits for the work", async (t) => {
 
 test("after the loss of one partition, its new work waits for the old", async (t) => {
   const [fleet, fake] = onFake(t, 3);
-  fleet.join("a");
+  const { client } = fleet.join("a");
   await fleet.expect(3, { a: 3 });
   fleet.stuck.add("a");
   fake.lose("orders/partitions", { slot: 1 });
@@ -147,6 +345,7 @@ test("after the loss of one partition, its new work waits for the old", async (t
   await eventually(() => fake.holders("orders/partitions").length === 3);
   await eventually(() => warnings.some(({ message }) => message.includes('partition 1 of "orders" waits for work')));
   assert.equal(fleet.starts, 0);
+  assert.deepEqual(client.workerStatus("orders").partitions.map(({ state }) => state), ["running", "waiting", "running"]);
   fleet.stuck.clear();
   await fleet.expect(1, { a: 3 });
   assert.throws(() => fake.lose("orders/partitions", { slot: 3 }), /slot 3/);
@@ -165,7 +364,7 @@ test("a spare worker replaces a lost one", async (t) => {
 
 test("a worker outlasts revocations and an outage, and warns once of each", async (t) => {
   const [fleet, fake] = onFake(t, 2);
-  fleet.join("a");
+  const { client } = fleet.join("a");
   await fleet.expect(2, { a: 2 });
   warnings.length = 0;
   for (const name of ["orders/partitions", "orders/members"]) {
@@ -175,10 +374,12 @@ test("a worker outlasts revocations and an outage, and warns once of each", asyn
   assert.equal(warnings.length, 2);
   fake.beginOutage();
   fake.loseClient("a");
-  await eventually(() => warnings.some(({ message }) => message.includes("outage")));
+  await eventually(() => warned(/"orders" is cut off .* outage/));
+  assert.deepEqual([client.workerStatus("orders").state, client.workerStatus("orders").error.reason], ["cut_off", "unavailable"]);
   await fleet.expect(0, {});
   fake.endOutage();
   await fleet.expect(2, { a: 2 });
+  await eventually(() => warned(/"orders" has reached the cluster again/));
 });
 
 test("a close keeps a partition until its work has ended", async (t) => {
@@ -274,7 +475,7 @@ test("work starts again after the pause, under the same hold, also with fake tim
   for (let runs = 1; runs <= 4; runs++) {
     await nextTurn();
     assert.equal(tokens.length, runs);
-    t.mock.timers.tick(1000);
+    t.mock.timers.tick(runs === 2 ? 2000 : 1000);
   }
   await call;
   assert.equal(new Set(tokens).size, 1);
@@ -284,12 +485,14 @@ test("work starts again after the pause, under the same hold, also with fake tim
 test("bad input", async () => {
   const client = new Fake().client();
   const partitions = [0, -1, 2 ** 31, 1.5, "2", undefined].map((partitions) => ({ partitions }));
-  for (const options of [...partitions, { waitMs: 1 }, { ttlMs: 0 }]) {
+  for (const options of [...partitions, { waitMs: 1 }, { ttlMs: 0 }, { graceMs: -1 }, { graceMs: Infinity }]) {
     await assert.rejects(client.divide("orders", { partitions: 1, ...options }, assert.fail), { reason: "invalid" });
   }
   for (const args of [["", { partitions: 1 }, assert.fail], ["orders", 1, assert.fail], ["orders", { partitions: 1 }]]) {
     await assert.rejects(client.divide(...args), { reason: "invalid" });
   }
+  await assert.rejects(client.dividePool("orders", { partitions: 1 }, assert.fail), /unknown option partitions/);
+  await assert.rejects(client.dividePool("orders", {}), /the work is missing/);
   assert.equal(await client.divide("orders", { partitions: 1, signal: AbortSignal.abort() }, assert.fail), undefined);
 });
 

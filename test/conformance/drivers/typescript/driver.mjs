@@ -1,7 +1,7 @@
 // The conformance driver for the TypeScript library. See package protocol for the commands.
 
 import { once } from "node:events";
-import { appendFileSync, readSync } from "node:fs";
+import { appendFileSync, existsSync, readSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -77,15 +77,19 @@ function acquire(client, command) {
 
 function divide(client, { id, lock: name, permits, ttl, file, text: worker, wait = 0 }) {
   const controller = new AbortController();
-  const options = { partitions: permits, ...optionsOf({ ttl }), signal: controller.signal };
-  const done = client.divide(name, options, async (partition, { token, signal }) => {
+  const options = { ...optionsOf({ ttl }), signal: controller.signal };
+  const work = async (partition, { token, signal }) => {
+    if (existsSync(`${file}.${worker}.fails`)) throw new Error("the scenario lets the work fail");
     appendFileSync(file, `start ${worker} ${partition} ${token}\n`);
     if (!signal.aborted) await once(signal, "abort");
     await sleep(1000 * wait);
+    while (existsSync(`${file}.${worker}.hangs`)) await sleep(50);
     appendFileSync(file, `end ${worker} ${partition} ${token}\n`);
-  });
+  };
+  const workOnSlot = (slot, lock) => work(/\d+$/.exec(slot.name)[0], lock);
+  const done = permits ? client.divide(name, { ...options, partitions: permits }, work) : client.dividePool(name, options, workOnSlot);
   done.catch(() => {}); // a later command asks for the error
-  objects.set(id, { controller, done });
+  objects.set(id, { controller, done, status: () => client.workerStatus(name) });
 }
 
 /** Does what the fake timers of a test framework do. */
@@ -176,6 +180,8 @@ async function run(command) {
     }
     case "divide":
       return divide(client, command);
+    case "status":
+      return { value: hold.status().state };
     case "leave":
       hold.controller.abort();
       return hold.done;
