@@ -74,11 +74,15 @@ public interface Dlm extends AutoCloseable {
    * A join or a leave is balanced within about a second, plus the time that work needs to stop, and
    * moves only what balance requires. A caller that dies keeps its share until its lease expires.
    *
-   * <p>Work is told to stop by one interrupt, and by {@link Partition#shouldStop}: when its
-   * partition has to move, on a revocation, as early before an expiry as with {@link
-   * LockRequest#stopEarly}, and when this call is about to end. Work that returns or throws before
-   * that starts again after a second, under the same hold. What it throws is logged. One call never
-   * runs the same partition twice at once.
+   * <p>{@link Partition#shouldStop} turns true when the partition has to move, and when this call
+   * is about to end. The thread is interrupted only after a grace of 5 seconds. A loss does both at
+   * once: a revocation, a closed client, or an expiry that is as near as with {@link
+   * LockRequest#stopEarly}. One call never runs the same partition twice at once.
+   *
+   * <p>Work that returns before it is told to stop starts again after a second, under the same
+   * hold. What it throws is logged, and the pause then doubles up to a quarter of the TTL. A caller
+   * leaves its share to healthy ones while its lost work does not return. It does so for four TTLs
+   * if its work has kept failing on all of several partitions, while another caller's has not.
    *
    * <p>The call outlasts outages, losses and an expired access token. It ends only with an
    * exception, and only after all its work has returned. To leave the fleet, interrupt the calling
@@ -98,6 +102,42 @@ public interface Dlm extends AutoCloseable {
 
   /** Like {@link #divide(String, int, Partition.Work)}, with a {@link LockRequest#ttl}. */
   void divide(String name, int n, Duration ttl, Partition.Work work) throws InterruptedException;
+
+  /** Like {@link #divide(String, int, Partition.Work)}, with another TTL or grace. */
+  default void divide(String name, int n, WorkerOptions options, Partition.Work work)
+      throws InterruptedException {
+    throw notImplemented("divide with options");
+  }
+
+  /**
+   * Like {@link #divide(String, int, Partition.Work)}, for the slots in service of the pool {@code
+   * NAME/partitions}. {@link Partition#slot} has the name and the attributes. The pool can change
+   * while the fleet runs: work on a slot that goes out of service stops as for a move. Do not
+   * resize a pool whose keys are hashed modulo its size.
+   *
+   * @throws NotFoundException if there is no such pool
+   */
+  default void dividePool(String name, Partition.Work work) throws InterruptedException {
+    dividePool(name, WorkerOptions.DEFAULTS, work);
+  }
+
+  /** Like {@link #dividePool(String, Partition.Work)}, with another TTL or grace. */
+  default void dividePool(String name, WorkerOptions options, Partition.Work work)
+      throws InterruptedException {
+    throw notImplemented("dividePool");
+  }
+
+  /**
+   * Describes this client's oldest running call of {@link #divide} or {@link #dividePool} with that
+   * name. It sends nothing. Without such a call, the state is {@code STOPPED}.
+   */
+  default WorkerStatus workerStatus(String name) {
+    throw notImplemented("workerStatus");
+  }
+
+  private UnsupportedOperationException notImplemented(String method) {
+    return new UnsupportedOperationException(getClass().getName() + " must override " + method);
+  }
 
   /** Asks the cluster who holds and awaits a lock. */
   LockState lookup(String name) throws InterruptedException;

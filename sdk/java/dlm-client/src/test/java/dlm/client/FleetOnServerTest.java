@@ -1,12 +1,16 @@
 package dlm.client;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -42,6 +46,24 @@ class FleetOnServerTest extends FleetRules {
     }
   }
 
+  @Override
+  protected void definePool(String... slots) throws Exception {
+    String entries =
+        Arrays.stream(slots)
+            .map(slot -> "{name: %s, db: %s}".formatted(slot, slot))
+            .collect(Collectors.joining(", "));
+    Path file =
+        Files.writeString(
+            directory.resolve(name + ".yaml"),
+            "{pool: %s, slots: [%s]}".formatted(partitions, entries));
+    server.dlm("pools apply --prune " + file);
+  }
+
+  @Override
+  protected void setInService(String slot, boolean enabled) throws Exception {
+    server.dlm("pools " + (enabled ? "enable " : "disable ") + partitions + " " + slot);
+  }
+
   @Test
   void anOutageStopsTheWorkAndItsEndStartsItAgain(@TempDir Path own) throws Exception {
     BlockingQueue<Partition> started = new LinkedBlockingQueue<>();
@@ -63,6 +85,8 @@ class FleetOnServerTest extends FleetRules {
       Partition first = started.take();
       failing.close();
       assertFalse(stopped.take().isHeld());
+      until(() -> dlm.workerStatus(name).error().orElse("").contains(failing.address));
+      assertEquals(WorkerStatus.State.CUT_OFF, dlm.workerStatus(name).state());
       failing.start();
       assertFalse(started.take().token() <= first.token());
       worker.interrupt();

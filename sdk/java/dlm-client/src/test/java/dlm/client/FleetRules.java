@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
@@ -30,7 +31,10 @@ import org.junit.jupiter.api.Test;
 /** The rules of {@link Dlm#divide}, which hold on a server and on the fake. */
 public abstract class FleetRules {
   /** No lease expires, so every move must follow a release. */
-  private static final Duration TTL = Duration.ofHours(1);
+  private static final WorkerOptions NO_GRACE =
+      WorkerOptions.DEFAULTS.withTtl(Duration.ofHours(1)).withGrace(Duration.ZERO);
+
+  private static final WorkerOptions LONG_GRACE = NO_GRACE.withGrace(Duration.ofHours(1));
 
   protected final String name = UUID.randomUUID().toString();
   protected final String members = name + "/members";
@@ -47,6 +51,16 @@ public abstract class FleetRules {
 
   protected abstract void revoke(String lock) throws Exception;
 
+  /** Defines the fleet's pool. Each slot has the attribute {@code db}, which repeats its name. */
+  protected abstract void definePool(String... slots) throws Exception;
+
+  protected abstract void setInService(String slot, boolean enabled) throws Exception;
+
+  /** A call that ends only with an exception. */
+  protected interface Call {
+    void run(Dlm client) throws InterruptedException;
+  }
+
   /** A call of divide in its own thread. */
   protected final class Worker {
     public final Dlm client;
@@ -54,18 +68,19 @@ public abstract class FleetRules {
     private final Thread thread;
 
     public Worker(String label, int n, Partition.Work work) {
-      this(client(label), name, n, work);
+      this(client(label), dlm -> dlm.divide(name, n, NO_GRACE, work));
     }
 
-    private Worker(Dlm client, String fleet, int n, Partition.Work work) {
+    public Worker(Dlm client, Call call) {
       this.client = client;
-      thread = new Thread(() -> ended.complete(divide(fleet, n, work)));
+      thread =
+          new Thread(() -> ended.complete(assertThrows(Exception.class, () -> call.run(client))));
       workers.add(this);
       thread.start();
     }
 
-    private Exception divide(String fleet, int n, Partition.Work work) {
-      return assertThrows(Exception.class, () -> client.divide(fleet, n, TTL, work));
+    public void awaitState(WorkerStatus.State state) throws Exception {
+      until(() -> client.workerStatus(name).state() == state);
     }
 
     public void leave() {
@@ -176,7 +191,8 @@ public abstract class FleetRules {
           started.countDown();
           sleepUntilStopped();
         };
-    Worker inOtherFleet = new Worker(a.client, name + "-mail", 3, work);
+    Worker inOtherFleet =
+        new Worker(a.client, dlm -> dlm.divide(name + "-mail", 3, NO_GRACE, work));
     started.await();
     inOtherFleet.leave();
     awaitBalance(Map.of("a", 4), 4);
@@ -186,8 +202,8 @@ public abstract class FleetRules {
   void aSpareWorkerStandsBy() throws Exception {
     Worker a = join("a", 1);
     awaitBalance(Map.of("a", 1), 1);
-    join("b", 1);
-    until(() -> a.client.lookup(members).waiters().size() == 1);
+    join("b", 1).awaitState(WorkerStatus.State.STANDING_BY);
+    assertEquals(1, a.client.lookup(members).waiters().size());
     Worker c = join("c", 1);
     until(() -> a.client.lookup(members).waiters().size() == 2);
     c.leave();
@@ -248,7 +264,9 @@ public abstract class FleetRules {
     join("b", 3);
     awaitBalance(Map.of("b", 2), 2);
     a.thread.interrupt(); // a second interrupt does not end the wait for the work
-    assertTrue(running.get(0).shouldStop() && running.get(0).isHeld());
+    until(() -> !running.get(0).isHeld());
+    until(() -> values(a.client, partitions).contains("hung"));
+    assertEquals(WorkerStatus.State.STOPPED, a.client.workerStatus(name).state());
     assertFalse(a.ended.isDone());
     finish.countDown();
     awaitBalance(Map.of("b", 3), 3);
@@ -305,6 +323,11 @@ public abstract class FleetRules {
               });
       long token = runs.take();
       assertEquals(List.of(token, token), List.of(runs.take(), runs.take()));
+      assertEquals(
+          List.of(
+              new PartitionStatus(
+                  0, "", token, PartitionStatus.State.RUNNING, Optional.of(failure))),
+          a.client.workerStatus(name).partitions());
       a.leave();
       assertEquals(List.of(failure), logged);
     } finally {
@@ -321,12 +344,106 @@ public abstract class FleetRules {
             2,
             partition -> {
               CompletableFuture<Boolean> socket = new CompletableFuture<>();
-              partition.onStop(() -> socket.complete(true));
+              partition.onAbort(() -> socket.complete(true));
               running.add(partition.number());
               socket.join();
             });
     until(() -> running.size() == 2);
     a.leave();
+  }
+
+  private static List<String> values(Dlm client, String lock) throws InterruptedException {
+    return client.lookup(lock).holders().stream().map(LockState.Holder::value).toList();
+  }
+
+  @Test
+  void aPlannedStopLeavesTheHoldValidUntilALoss() throws Exception {
+    CompletableFuture<Partition> started = new CompletableFuture<>();
+    CompletableFuture<Boolean> stopped = new CompletableFuture<>();
+    CompletableFuture<Boolean> aborted = new CompletableFuture<>();
+    Partition.Work work =
+        partition -> {
+          partition.onStop(() -> stopped.complete(true));
+          partition.onAbort(() -> aborted.complete(true));
+          started.complete(partition);
+          sleepUntilStopped();
+        };
+    Worker a = new Worker(client("a"), dlm -> dlm.divide(name, 1, LONG_GRACE, work));
+    Partition partition = started.get();
+    a.thread.interrupt();
+    stopped.get();
+    until(() -> a.client.lookup(members).holders().isEmpty());
+    assertTrue(partition.shouldStop() && partition.isHeld());
+    assertFalse(aborted.isDone() || a.ended.isDone());
+
+    revoke(partitions);
+    aborted.get();
+    assertFalse(partition.isHeld());
+    assertInstanceOf(InterruptedException.class, a.ended.join());
+  }
+
+  @Test
+  void aWorkerThatHangsOnLostWorkLeavesItsShareUntilThatReturns() throws Exception {
+    CountDownLatch finish = new CountDownLatch(1);
+    AtomicInteger runs = new AtomicInteger();
+    Partition.Work work =
+        _ -> {
+          boolean isFirst = runs.incrementAndGet() == 1;
+          sleepUntilStopped();
+          if (isFirst) {
+            finish.await();
+          }
+        };
+    Worker a = new Worker("a", 4, work);
+    try {
+      until(() -> runs.get() == 4);
+      revoke(partitions);
+      a.awaitState(WorkerStatus.State.UNWELL);
+      until(() -> values(a.client, members).getFirst().endsWith(" unwell=hung"));
+      join("b", 4);
+      until(() -> counts().equals(Map.of("b", 3))); // the revoked hold blocks the fourth
+    } finally {
+      finish.countDown();
+    }
+    a.awaitState(WorkerStatus.State.JOINED);
+    until(() -> counts().equals(Map.of("b", 2)));
+  }
+
+  @Test
+  void aPoolChangesWhileItsFleetRuns() throws Exception {
+    definePool("acme", "bolt");
+    Map<String, String> running = new ConcurrentHashMap<>();
+    Partition.Work work =
+        partition -> {
+          running.put(partition.slot().name(), partition.slot().attributes().get("db"));
+          sleepUntilStopped();
+          running.remove(partition.slot().name());
+        };
+    Worker a = new Worker(client("a"), dlm -> dlm.dividePool(name, NO_GRACE, work));
+    new Worker(a.client, dlm -> dlm.dividePool(name, NO_GRACE, work));
+    until(() -> a.client.lookup(members).holders().size() == 2);
+    until(() -> running.equals(Map.of("acme", "acme", "bolt", "bolt")));
+
+    definePool("acme", "bolt", "cogs");
+    until(() -> running.keySet().equals(Set.of("acme", "bolt", "cogs")));
+    setInService("acme", false);
+    until(() -> running.keySet().equals(Set.of("bolt", "cogs")));
+    until(() -> a.client.lookup(partitions).holders().size() == 2);
+    definePool("bolt", "cogs");
+    setInService("bolt", false);
+    setInService("cogs", false);
+    until(running::isEmpty);
+    a.awaitState(WorkerStatus.State.STANDING_BY);
+    setInService("cogs", true);
+    until(() -> running.keySet().equals(Set.of("cogs")));
+  }
+
+  @Test
+  void aMissingPoolEndsTheCall() {
+    Worker a = new Worker(client("a"), dlm -> dlm.dividePool(name, _ -> {}));
+    String message = assertInstanceOf(NotFoundException.class, a.ended.join()).getMessage();
+    assertTrue(message.contains("define \"" + partitions + "\" with dlm pools"), message);
+    assertEquals(WorkerStatus.State.STOPPED, a.client.workerStatus(name).state());
   }
 
   @Test
@@ -340,6 +457,9 @@ public abstract class FleetRules {
     assertThrows(InvalidArgumentException.class, () -> a.client.divide("a\nb", 2, none));
     assertThrows(
         InvalidArgumentException.class, () -> a.client.divide(name, 2, Duration.ZERO, none));
+    WorkerOptions negative = NO_GRACE.withGrace(Duration.ofSeconds(-1));
+    assertThrows(InvalidArgumentException.class, () -> a.client.divide(name, 2, negative, none));
+    assertThrows(InvalidArgumentException.class, () -> a.client.dividePool(name, none));
     assertThrows(NullPointerException.class, () -> a.client.divide(name, 2, null));
     awaitBalance(Map.of("a", 2), 2);
   }

@@ -1,5 +1,6 @@
 package dlm.testing;
 
+import com.google.protobuf.ByteString;
 import dlm.v1.Dlm.Hold;
 import dlm.v1.Dlm.Holder;
 import dlm.v1.Dlm.SlotRange;
@@ -22,6 +23,7 @@ final class Grant {
   final long granted;
   final List<SlotRange> slots;
   State state = State.CURRENT;
+  private ByteString value;
 
   /** The hold limit, or for a kept hold the end of its minimum hold time. */
   Deadlines.@Nullable Deadline end;
@@ -32,6 +34,12 @@ final class Grant {
     this.token = token;
     this.granted = granted;
     slots = lock.slotsFor(claim, token);
+    value = claim.acquire.getValue();
+  }
+
+  void setValue(ByteString changed) {
+    value = changed;
+    lock.onChanged();
   }
 
   boolean isCurrent() {
@@ -59,7 +67,7 @@ final class Grant {
     return Holder.newBuilder()
         .setLabel(claim.session.label)
         .setMode(claim.acquire.getMode())
-        .setValue(claim.acquire.getValue())
+        .setValue(value)
         .setToken(token)
         .setGranted(granted)
         .setHoldDeadline(holdDeadline())

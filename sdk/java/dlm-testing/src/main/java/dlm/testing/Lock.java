@@ -24,7 +24,7 @@ final class Lock {
   @Nullable Pool pool;
   Deadlines.@Nullable Deadline delay;
 
-  /** Counts the changes of the holders. It starts at 1, because 0 begins a new watch. */
+  /** Counts the changes of holders and pool. It starts at 1, because 0 begins a new watch. */
   private long version = 1;
 
   private final List<Runnable> watchers = new ArrayList<>();
@@ -41,7 +41,7 @@ final class Lock {
     watchers.add(watcher);
   }
 
-  void onHoldersChanged() {
+  void onChanged() {
     version++;
     watchers.forEach(Runnable::run);
     watchers.clear();

@@ -127,7 +127,7 @@ final class LockTable {
       if (lock.pool != null) {
         lock.pool.markDirty(hold);
       }
-      lock.onHoldersChanged();
+      lock.onChanged();
       answer.addHolds(hold.describeToOwner());
     }
     Grant first = claim.holds.get(0);
@@ -165,7 +165,7 @@ final class LockTable {
     hold.claim.session.holds.remove(hold.token);
     deadlines.cancel(hold.end);
     hold.end = after(nanos, () -> remove(hold));
-    hold.lock.onHoldersChanged();
+    hold.lock.onChanged();
   }
 
   void revoke(Grant hold, String why) {
@@ -174,7 +174,7 @@ final class LockTable {
     } else if (hold.isCurrent()) {
       hold.state = Grant.State.REVOKED;
       hold.claim.session.reportLoss(hold, REASON_LOCK_REVOKED, why);
-      hold.lock.onHoldersChanged();
+      hold.lock.onChanged();
     }
   }
 
@@ -212,7 +212,7 @@ final class LockTable {
     hold.claim.holds.remove(hold);
     hold.claim.session.holds.remove(hold.token);
     hold.lock.holders.remove(hold);
-    hold.lock.onHoldersChanged();
+    hold.lock.onChanged();
     unserved.add(hold.lock);
   }
 

@@ -130,6 +130,10 @@ final class Peer {
         locks.restartLimit(hold, request.getRenew().getHoldLimitNanos());
         answer.setHoldDeadline(hold.holdDeadline());
       }
+      case SET_VALUE -> {
+        Grant hold = session.currentHold(request.getSetValue().getToken());
+        hold.setValue(request.getSetValue().getValue());
+      }
       case APPEND -> {
         Append append = request.getAppend();
         Grant hold = session.currentHold(append.getToken());
@@ -169,6 +173,8 @@ final class Peer {
         yield answer.addAllHolds(
             holds.filter(Grant::isCurrent).map(Grant::describeToOwner).toList());
       }
+      case LIST_POOLS ->
+          answer.addPools(locks.get(read.getListPools().getPool()).requirePool().describe());
       case LIST_FILES -> answer.addAllFiles(files.list(read.getListFiles().getPrefix()));
       case READ_FILE -> files.read(read.getReadFile());
       case WATCH_LOCKS -> watch(read);

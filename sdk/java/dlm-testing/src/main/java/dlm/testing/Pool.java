@@ -1,6 +1,9 @@
 package dlm.testing;
 
+import dlm.v1.Dlm.DisabledSlot;
 import dlm.v1.Dlm.Ending;
+import dlm.v1.Dlm.PoolInfo;
+import dlm.v1.Dlm.SlotRange;
 import java.util.BitSet;
 
 /** The definition of a pool. A disabled slot may lie beyond the size. */
@@ -55,5 +58,20 @@ final class Pool {
 
   boolean isPaused() {
     return inServiceBelow(size) == 0;
+  }
+
+  /** Has only the fields that tell which slots are in service. */
+  PoolInfo describe() {
+    PoolInfo.Builder info = PoolInfo.newBuilder().setSize(size);
+    if (isNamed()) {
+      BitSet vacant = inventory.present();
+      int end = vacant.length();
+      vacant.flip(0, end);
+      info.setSize(end);
+      vacant.stream()
+          .forEach(slot -> info.addVacant(SlotRange.newBuilder().setFirst(slot).setCount(1)));
+    }
+    disabled.stream().forEach(slot -> info.addDisabled(DisabledSlot.newBuilder().setSlot(slot)));
+    return info.build();
   }
 }

@@ -95,7 +95,7 @@ final class Pools {
       pool.disabled.clear(slot);
       pool.clean.clear(slot);
     }
-    locks.markUnserved(lock);
+    onChanged(lock);
   }
 
   void remove(String name) {
@@ -105,6 +105,12 @@ final class Pools {
       throw new Rejection(REASON_IN_USE, "the pool \"" + name + "\" is in use");
     }
     lock.pool = null;
+    onChanged(lock);
+  }
+
+  private void onChanged(Lock lock) {
+    lock.onChanged();
+    locks.markUnserved(lock);
   }
 
   private int rejectUnservable(Lock lock) {
@@ -116,7 +122,7 @@ final class Pools {
         locks.endWait(claim, e.answer());
       }
     }
-    locks.markUnserved(lock);
+    onChanged(lock);
     return before.size() - lock.waiters.size();
   }
 }

@@ -10,6 +10,8 @@ import dlm.client.Dlm;
 import dlm.client.FleetRules;
 import dlm.client.InvalidArgumentException;
 import dlm.client.Partition;
+import dlm.client.WorkerStatus;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
@@ -32,6 +34,17 @@ class FleetOnFakeTest extends FleetRules {
   @Override
   protected void revoke(String lock) {
     fake.revoke(lock);
+  }
+
+  @Override
+  protected void definePool(String... slots) {
+    fake.applyInventory(
+        partitions, Arrays.stream(slots).map(slot -> Map.of("name", slot, "db", slot)).toList());
+  }
+
+  @Override
+  protected void setInService(String slot, boolean enabled) {
+    int _ = enabled ? fake.enableSlot(partitions, slot) : fake.disableSlot(partitions, slot);
   }
 
   @AfterEach
@@ -114,7 +127,8 @@ class FleetOnFakeTest extends FleetRules {
     awaitBalance(Map.of("a", 2), 2);
     fake.beginOutage();
     Worker b = join("b", 2);
-    Thread.sleep(300); // gives a wrong end its chance
+    until(() -> b.client.workerStatus(name).error().orElse("").contains("outage"));
+    assertEquals(WorkerStatus.State.CUT_OFF, b.client.workerStatus(name).state());
     assertFalse(b.ended.isDone());
     assertEquals(2, starts());
     fake.endOutage();

@@ -9,12 +9,18 @@ import dlm.client.LockRequest;
 import dlm.client.LockState;
 import dlm.client.Partition;
 import dlm.client.StoredFile;
+import dlm.client.WorkerOptions;
+import dlm.client.WorkerStatus;
 import dlm.client.internal.engine.LockOptions;
 import dlm.v1.Dlm.Acquire;
 import java.io.InputStream;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
 
 /** The implementation of {@link Dlm}. */
 final class Client implements Dlm {
@@ -23,6 +29,9 @@ final class Client implements Dlm {
 
   final Ownerships owners = new Ownerships();
   final ThreadHolds threadHolds = new ThreadHolds();
+
+  /** The running calls of fleets, oldest first. */
+  private final Queue<FleetWorker> workers = new ConcurrentLinkedQueue<>();
 
   private final Queries queries;
   private final Runnable closer;
@@ -89,13 +98,48 @@ final class Client implements Dlm {
 
   @Override
   public void divide(String name, int n, Partition.Work work) throws InterruptedException {
-    new FleetWorker(this, name, n, request -> request, work).run();
+    divide(name, n, WorkerOptions.DEFAULTS, work);
   }
 
   @Override
   public void divide(String name, int n, Duration ttl, Partition.Work work)
       throws InterruptedException {
-    new FleetWorker(this, name, n, request -> request.ttl(ttl), work).run();
+    divide(name, n, WorkerOptions.DEFAULTS.withTtl(ttl), work);
+  }
+
+  @Override
+  public void divide(String name, int n, WorkerOptions options, Partition.Work work)
+      throws InterruptedException {
+    runWorker(name, OptionalInt.of(n), options, work);
+  }
+
+  @Override
+  public void dividePool(String name, WorkerOptions options, Partition.Work work)
+      throws InterruptedException {
+    runWorker(name, OptionalInt.empty(), options, work);
+  }
+
+  private void runWorker(String name, OptionalInt n, WorkerOptions options, Partition.Work work)
+      throws InterruptedException {
+    FleetRequests requests = new FleetRequests(this, name, n, options);
+    long grace = Arguments.nanos("the grace", options.grace());
+    FleetWorker worker = new FleetWorker(loop, requests, grace, work);
+    workers.add(worker);
+    try {
+      worker.run();
+    } finally {
+      workers.remove(worker);
+    }
+  }
+
+  @Override
+  public WorkerStatus workerStatus(String name) {
+    Arguments.name(name);
+    return workers.stream()
+        .filter(worker -> worker.fleet().equals(name))
+        .findFirst()
+        .map(FleetWorker::status)
+        .orElseGet(() -> new WorkerStatus(WorkerStatus.State.STOPPED, Optional.empty(), List.of()));
   }
 
   @Override

@@ -44,6 +44,10 @@ final class ClientLockRequest implements LockRequest {
     this.waitNanos = waitNanos;
   }
 
+  LockOptions options() {
+    return options;
+  }
+
   private Acquire.Builder message() {
     return options.acquire().toBuilder();
   }

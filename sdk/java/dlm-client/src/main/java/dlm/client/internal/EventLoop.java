@@ -156,8 +156,8 @@ final class EventLoop {
   }
 
   /** Logs without waiting for the logger. */
-  void warn(String message) {
-    post(_ -> helpers.log(Level.WARNING, message, null));
+  void log(Level level, String message) {
+    post(_ -> helpers.log(level, message, null));
   }
 
   /** Withdraws a call, and returns false if it already has its outcome. */

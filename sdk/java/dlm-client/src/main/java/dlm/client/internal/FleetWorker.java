@@ -1,142 +1,190 @@
 package dlm.client.internal;
 
 import static java.util.Objects.requireNonNull;
+import static java.util.Objects.requireNonNullElse;
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
-import dlm.client.AccessDeniedException;
-import dlm.client.ClusterMismatchException;
 import dlm.client.DlmException;
 import dlm.client.Hold;
-import dlm.client.InvalidArgumentException;
 import dlm.client.LockLostException;
-import dlm.client.LockRequest;
-import dlm.client.LockState;
 import dlm.client.Loss;
 import dlm.client.Partition;
-import dlm.client.ServerTooOldException;
-import dlm.client.TlsException;
-import dlm.client.internal.engine.ExpiredToken;
+import dlm.client.WorkerStatus;
+import dlm.client.internal.engine.FleetActions;
+import dlm.client.internal.engine.FleetLock;
 import dlm.client.internal.engine.FleetPlan;
-import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.LinkedTransferQueue;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
-import java.util.function.UnaryOperator;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One call of {@link dlm.client.Dlm#divide}. It carries out a {@link FleetPlan} in the caller's
- * thread, to which other threads pass their results as events.
+ * One call of {@link dlm.client.Dlm#divide} or {@link dlm.client.Dlm#dividePool}. It carries out a
+ * {@link FleetPlan} in the caller's thread, to which other threads pass their results as events.
  */
-final class FleetWorker implements FleetPlan.Actions {
-  private final Client client;
+final class FleetWorker implements FleetActions {
   private final EventLoop loop;
-  private final String name;
+  private final FleetRequests requests;
+  private final FleetLog log;
   private final Partition.Work work;
-  private final LockRequest memberRequest;
-  private final LockRequest partitionRequest;
+
+  /** Guarded by this object, because any thread may ask for the status. */
   private final FleetPlan plan;
-  private final BlockingQueue<Runnable> events = new LinkedBlockingQueue<>();
 
-  /** The acquires, waiting or granted, whose work has not started. By seat. */
-  private final Map<Long, CompletableFuture<Hold>> acquires = new HashMap<>();
+  /** It has no lock, which the event loop must not share with a caller. */
+  private final BlockingQueue<Runnable> events = new LinkedTransferQueue<>();
 
-  /** By seat, from its grant until it is dropped or its work has ended. */
+  // By seat until it is dropped: from its acquire, and from its grant.
+  private final Map<Long, FleetClaim> claims = new HashMap<>();
   private final Map<Long, PartitionThread> threads = new HashMap<>();
 
-  /** The releases that this thread has started, and that may be unanswered. */
-  private final List<CompletableFuture<Void>> releases = new ArrayList<>();
+  private final Set<CompletableFuture<Void>> unansweredReleases = ConcurrentHashMap.newKeySet();
+  private final Map<FleetLock, CompletableFuture<Long>> watches = new EnumMap<>(FleetLock.class);
 
-  private @Nullable CompletableFuture<Hold> membership;
-  private @Nullable CompletableFuture<Long> watch;
+  /** Where each lock's next watch continues. */
+  private final Map<FleetLock, Long> resumes = new EnumMap<>(FleetLock.class);
 
-  /** Where the next watch continues, or 0. */
-  private long resume;
+  private @Nullable FleetClaim membership;
 
   /** Counts the resignations, so that the events of an earlier membership can be told apart. */
   private long term;
 
-  /** An outage fails many calls alike. Empty after a grant. */
-  private String lastWarning = "";
+  /** Why the worker is leaving, unless an interrupt came first. */
+  private @Nullable DlmException failure;
 
-  FleetWorker(
-      Client client,
-      String name,
-      int partitions,
-      UnaryOperator<LockRequest> options,
-      Partition.Work work) {
-    this.client = client;
-    this.name = Arguments.name(name);
+  private boolean interrupted;
+
+  FleetWorker(EventLoop loop, FleetRequests requests, long grace, Partition.Work work) {
+    this.loop = loop;
+    this.requests = requests;
     this.work = requireNonNull(work, "work");
-    Arguments.positive("the number of partitions", partitions);
-    loop = client.loop;
-    memberRequest = options.apply(client.semaphore(name + "/members", partitions));
-    partitionRequest =
-        options.apply(client.semaphore(name + "/partitions", partitions)).stopEarly();
-    plan = new FleetPlan(partitions, this, now());
+    log = new FleetLog(loop, requests.fleet);
+    plan = new FleetPlan(requests.partitions, grace, this, loop.clock.now());
   }
 
-  private long now() {
-    return loop.clock.now();
+  String fleet() {
+    return requests.fleet;
+  }
+
+  synchronized WorkerStatus status() {
+    return plan.status(loop.clock.now());
   }
 
   /** Ends only with an exception. */
   void run() throws InterruptedException {
     try {
-      while (!Thread.interrupted()) {
-        Runnable event = events.poll(plan.act(now()) - now(), NANOSECONDS);
-        if (event != null) {
-          event.run();
-        }
+      long due = loop.clock.now();
+      while (!plan.hasLeft()) {
+        due = step(nextEvent(due));
       }
-      throw new InterruptedException();
     } finally {
-      leave();
+      cleanUp();
+    }
+    if (failure == null) {
+      throw new InterruptedException();
+    }
+    if (interrupted) {
+      Thread.currentThread().interrupt();
+    }
+    throw failure;
+  }
+
+  private Runnable nextEvent(long due) {
+    try {
+      if (!Thread.interrupted()) {
+        return requireNonNullElse(events.poll(due - loop.clock.now(), NANOSECONDS), () -> {});
+      }
+    } catch (InterruptedException e) {
+      // The same as a flag that was already set.
+    }
+    interrupted = true;
+    return plan::leave;
+  }
+
+  private synchronized long step(Runnable event) {
+    plan.advance(loop.clock.now());
+    event.run();
+    return plan.act();
+  }
+
+  private void leaveWith(DlmException incurable) {
+    if (!plan.isLeaving()) {
+      failure = incurable;
+      plan.leave();
     }
   }
 
-  /** Relies on no step of the plan having finished, because any exception leads here. */
-  private void leave() {
-    Retry.run(this::stopEverything);
+  /**
+   * After an orderly leave, it only awaits the releases. Any error leads here too, so it relies on
+   * no step of the plan having finished, and gives no grace.
+   */
+  private void cleanUp() {
+    Retry.run(this::abortEverything);
     threads.values().forEach(PartitionThread::join);
-    for (CompletableFuture<Void> release : releases) {
+    Retry.run(() -> List.copyOf(claims.keySet()).forEach(this::drop));
+    for (CompletableFuture<Void> release : unansweredReleases) {
       Futures.awaitUninterruptibly(release.handle((released, lost) -> true));
     }
   }
 
-  /** The membership goes first, or the others would not ask for the partitions that become free. */
-  private void stopEverything() {
+  private void abortEverything() {
     resign();
-    threads.values().forEach(PartitionThread::stop);
-    List.copyOf(acquires.keySet()).forEach(this::drop);
+    threads.values().forEach(PartitionThread::abort);
+    List.copyOf(claims.keySet()).stream()
+        .filter(seat -> !threads.containsKey(seat))
+        .forEach(this::drop);
+  }
+
+  private BooleanSupplier duringThisTerm() {
+    long current = term;
+    return () -> term == current;
   }
 
   @Override
-  public void join() {
-    long current = term;
-    BooleanSupplier isCurrent = () -> term == current;
-    membership = memberRequest.acquireAsync();
-    await(
-        membership,
-        isCurrent,
-        hold -> {
-          lastWarning = "";
-          hold.onLost(loss -> post(isCurrent, () -> onMembershipLost(loss)));
-          plan.onJoined(hold.token());
-        },
-        () -> plan.onMembershipEnded(now()));
+  public void join(String value) {
+    FleetClaim claim = requests.join(value);
+    membership = claim;
+    await(claim.acquire, duringThisTerm(), _ -> onJoined(claim), plan::onJoinFailed);
+  }
+
+  private void onJoined(FleetClaim claim) {
+    BooleanSupplier isCurrent = duringThisTerm();
+    log.onGranted();
+    claim.hold().onLost(loss -> post(isCurrent, () -> onMembershipLost(loss)));
+    plan.onJoined(claim.hold().token(), claim.ttl());
   }
 
   private void onMembershipLost(Loss loss) {
     if (loss.cause() == Loss.Cause.CLIENT_CLOSED) {
-      throw new LockLostException(loss);
+      leaveWith(new LockLostException(loss));
+    } else {
+      plan.onMembershipLost();
     }
-    plan.onMembershipEnded(now());
+  }
+
+  @Override
+  public void checkQueue() {
+    Consumer<Boolean> onChecked = plan.membership()::onQueueChecked;
+    await(
+        requireNonNull(membership).isQueued(),
+        duringThisTerm(),
+        onChecked,
+        _ -> onChecked.accept(false));
+  }
+
+  @Override
+  public void answer(String value) {
+    setValue(requireNonNull(membership), value, duringThisTerm(), plan.membership()::onAnswered);
   }
 
   @Override
@@ -146,94 +194,73 @@ final class FleetWorker implements FleetPlan.Actions {
       withdraw(membership);
       membership = null;
     }
-    if (watch != null) {
-      loop.abandon(watch);
-      watch = null;
-    }
-    resume = 0;
+    watches.values().forEach(loop::abandon);
+    watches.clear();
+    resumes.clear();
   }
 
   @Override
   public void lookUp() {
-    await(
-        client.lookupAsync(name + "/members"),
-        () -> true,
-        state -> plan.onMembers(tokensOf(state), now()),
-        () -> plan.onLookupFailed(now()));
-  }
-
-  private static List<Long> tokensOf(LockState members) {
-    return members.holders().stream()
-        .filter(holder -> !holder.revoked())
-        .map(LockState.Holder::token)
-        .toList();
+    await(requests.lookUp(), () -> true, plan::onLookup, plan::onLookupFailed);
   }
 
   @Override
-  public void watch() {
-    long current = term;
-    long after = resume;
-    resume = 0; // after a failure, the next watch answers at once, which shows that it works
-    watch = loop.call((engine, result) -> engine.awaitChange(name + "/members", after, result));
+  public void watch(FleetLock lock) {
+    // After a failure, the next watch starts anew. Its immediate answer shows that it works.
+    CompletableFuture<Long> watch =
+        requests.watch(lock, requireNonNullElse(resumes.remove(lock), 0L));
+    watches.put(lock, watch);
     await(
         watch,
-        () -> term == current,
-        next -> {
-          resume = next;
-          plan.onChange();
+        duringThisTerm(),
+        resume -> {
+          resumes.put(lock, resume);
+          plan.lookups.onChange(lock);
         },
-        plan::onWatchFailed);
+        _ -> plan.lookups.onWatchFailed(lock));
   }
 
   @Override
   public void ask(long seat) {
-    CompletableFuture<Hold> acquire = partitionRequest.acquireAsync();
-    acquires.put(seat, acquire);
+    FleetClaim claim = requests.ask();
+    claims.put(seat, claim);
     await(
-        acquire,
-        () -> acquires.containsKey(seat),
-        hold -> onGranted(seat, hold),
-        () -> plan.seats.onLost(seat, now()));
+        claim.acquire,
+        () -> claims.containsKey(seat),
+        _ -> onGranted(seat, claim),
+        requests::incurableAsk,
+        _ -> plan.seats.onLost(seat));
   }
 
-  private void onGranted(long seat, Hold hold) {
-    lastWarning = "";
+  private void onGranted(long seat, FleetClaim claim) {
+    log.onGranted();
+    Hold hold = claim.hold();
     PartitionThread thread =
         new PartitionThread(
-            name, hold, work, loop::dispatch, () -> events.add(() -> onEnded(seat)));
+            fleet(),
+            hold,
+            work,
+            loop::dispatch,
+            error -> events.add(() -> plan.seats.onReturned(seat, error)),
+            () -> events.add(() -> plan.seats.onEnded(seat)));
     threads.put(seat, thread);
-    hold.onLost(loss -> {
-      thread.stop(); // the stop margin must not be spent waiting for the caller's thread
-      events.add(() -> plan.seats.onLost(seat, now()));
+    hold.onLost(_ -> {
+      thread.abort(); // the stop margin must not be spent waiting for the caller's thread
+      events.add(() -> plan.seats.onLost(seat));
     });
-    plan.seats.onGranted(seat, thread.number);
-  }
-
-  private void onEnded(long seat) {
-    PartitionThread ended = threads.get(seat);
-    if (ended != null) { // a lack of memory can repeat the event
-      plan.seats.onEnded(seat, ended.number, now());
-      threads.remove(seat);
-    }
+    plan.seats.onGranted(seat, thread.slot, hold.token(), claim.ttl());
   }
 
   @Override
   public void drop(long seat) {
-    withdraw(requireNonNull(acquires.get(seat)));
-    acquires.remove(seat);
+    withdraw(requireNonNull(claims.get(seat)));
+    claims.remove(seat);
     threads.remove(seat);
   }
 
   @Override
-  public void start(long seat) {
-    requireNonNull(threads.get(seat)).start();
-    acquires.remove(seat); // only now, because the JVM may have no further thread
-  }
-
-  @Override
-  public void reportDelay(int partition) {
-    String subject = "partition " + partition + " of \"" + name + "\"";
-    loop.warn(subject + " waits for work that has outlived its lease");
+  public void run(long seat) {
+    requireNonNull(threads.get(seat)).runOnce();
   }
 
   @Override
@@ -241,12 +268,53 @@ final class FleetWorker implements FleetPlan.Actions {
     requireNonNull(threads.get(seat)).stop();
   }
 
-  /** Cancels an acquire, or releases its hold. */
-  private void withdraw(CompletableFuture<Hold> acquire) {
-    if (!acquire.cancel(false) && !acquire.isCompletedExceptionally()) {
-      releases.removeIf(CompletableFuture::isDone);
-      releases.add(acquire.join().releaseAsync());
-    }
+  @Override
+  public void abort(long seat) {
+    requireNonNull(threads.get(seat)).abort();
+  }
+
+  @Override
+  public void mark(long seat, String value) {
+    FleetClaim claim = requireNonNull(claims.get(seat));
+    setValue(claim, value, () -> true, succeeded -> plan.marks.onOutcome(seat, succeeded));
+  }
+
+  @Override
+  public void reportDelay(int partition) {
+    log.delay(partition);
+  }
+
+  @Override
+  public void reportCutOff(@Nullable DlmException cause) {
+    log.cutOff(cause);
+  }
+
+  @Override
+  public void reportContact() {
+    log.contact();
+  }
+
+  @Override
+  public void reportUnwell(String why) {
+    log.unwell(why);
+  }
+
+  @SuppressWarnings("UndefinedEquals") // identity is meant
+  private void withdraw(FleetClaim claim) {
+    CompletableFuture<Void> release = claim.withdraw();
+    unansweredReleases.add(release);
+    Futures.whenDone(release, () -> unansweredReleases.remove(release));
+  }
+
+  /** No failure ends the call: the lookups and the acquires find those that last. */
+  private void setValue(
+      FleetClaim claim, String value, BooleanSupplier isWanted, Consumer<Boolean> onOutcome) {
+    await(
+        claim.setValue(value),
+        isWanted,
+        onOutcome,
+        _ -> Optional.empty(),
+        _ -> onOutcome.accept(false));
   }
 
   private void post(BooleanSupplier isWanted, Runnable event) {
@@ -257,17 +325,28 @@ final class FleetWorker implements FleetPlan.Actions {
     });
   }
 
-  /** Passes a call's outcome to this thread. A failure that repeating cannot cure ends the call. */
   private <T> void await(
-      CompletableFuture<T> call, BooleanSupplier isWanted, Consumer<T> onValue, Runnable onRetry) {
+      CompletableFuture<T> call,
+      BooleanSupplier isWanted,
+      Consumer<T> onValue,
+      Consumer<DlmException> onRetry) {
+    await(call, isWanted, onValue, requests::incurable, onRetry);
+  }
+
+  /** Passes a call's outcome to this thread. After an incurable failure, the worker leaves. */
+  private <T> void await(
+      CompletableFuture<T> call,
+      BooleanSupplier isWanted,
+      Consumer<T> onValue,
+      Function<DlmException, Optional<DlmException>> incurable,
+      Consumer<DlmException> onRetry) {
     Runnable event =
         () -> {
           T value;
           try {
             value = Futures.awaitUninterruptibly(call);
           } catch (DlmException e) {
-            throwOrLog(e);
-            onRetry.run();
+            incurable.apply(e).ifPresentOrElse(this::leaveWith, () -> retry(e, onRetry));
             return;
           }
           onValue.accept(value);
@@ -275,28 +354,8 @@ final class FleetWorker implements FleetPlan.Actions {
     Futures.whenDone(call, () -> post(isWanted, event));
   }
 
-  private void throwOrLog(DlmException failure) {
-    if (isIncurable(failure)) {
-      throw failure;
-    }
-    String warning = "a worker of \"" + name + "\" will retry after " + failure;
-    if (!warning.equals(lastWarning)) {
-      lastWarning = warning;
-      loop.warn(warning);
-    }
-  }
-
-  private static boolean isIncurable(DlmException failure) {
-    if (failure instanceof LockLostException lost) {
-      return lost.loss().cause() == Loss.Cause.CLIENT_CLOSED;
-    }
-    if (failure instanceof AccessDeniedException) {
-      // Running work must outlast an outage of the token's issuer.
-      return !(failure.getCause() instanceof ExpiredToken);
-    }
-    return failure instanceof InvalidArgumentException
-        || failure instanceof ServerTooOldException
-        || failure instanceof ClusterMismatchException
-        || failure instanceof TlsException;
+  private void retry(DlmException cause, Consumer<DlmException> onRetry) {
+    log.retry(cause);
+    onRetry.accept(cause);
   }
 }

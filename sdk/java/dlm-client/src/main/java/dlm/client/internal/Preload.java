@@ -37,8 +37,8 @@ final class Preload {
       """
       Acquire Answer Append Attach Cancel CheckToken ClientFrame Close Delete DisabledSlot
       Ending Ending$Kind FileInfo GetLock Hello Hold Holder KeepAlive ListFiles ListHolds
-      LockInfo Loss Mode NamedSlot Notice Notice$Kind Open PoolInfo Read Read$OpCase ReadAnswer
-      ReadFile Reason Release Renew Request Request$OpCase ServerFrame SlotRange
+      ListPools LockInfo Loss Mode NamedSlot Notice Notice$Kind Open PoolInfo Read Read$OpCase
+      ReadAnswer ReadFile Reason Release Renew Request Request$OpCase ServerFrame SetValue SlotRange
       SlotReason Waiter WatchLocks
       """;
 

@@ -6,13 +6,16 @@ import dlm.v1.Dlm.CheckToken;
 import dlm.v1.Dlm.FileInfo;
 import dlm.v1.Dlm.GetLock;
 import dlm.v1.Dlm.ListFiles;
+import dlm.v1.Dlm.ListPools;
 import dlm.v1.Dlm.LockInfo;
 import dlm.v1.Dlm.Mode;
+import dlm.v1.Dlm.PoolInfo;
 import dlm.v1.Dlm.Read;
 import dlm.v1.Dlm.ReadAnswer;
 import dlm.v1.Dlm.ReadFile;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.BitSet;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -67,6 +70,19 @@ final class Queries {
             result.complete(List.copyOf(found));
           }
         });
+  }
+
+  CompletableFuture<BitSet> slotsInService(String pool) {
+    Read.Builder list = Read.newBuilder().setListPools(ListPools.newBuilder().setPool(pool));
+    return Futures.map(read(list), answer -> inService(answer.getPools(0)));
+  }
+
+  private static BitSet inService(PoolInfo pool) {
+    BitSet slots = new BitSet();
+    slots.set(0, Math.toIntExact(pool.getSize()));
+    new SlotList(pool.getVacantList()).forEach(slots::clear);
+    pool.getDisabledList().forEach(disabled -> slots.clear(Math.toIntExact(disabled.getSlot())));
+    return slots;
   }
 
   CompletableFuture<LockState> lookup(String name) {

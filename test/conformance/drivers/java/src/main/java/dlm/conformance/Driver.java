@@ -82,6 +82,7 @@ public class Driver {
           "pool-tries",
           "thread-locks",
           "fleets",
+          "fleet-health",
           "inherited-token",
           "expiry-field",
           "strict-threads",
@@ -190,8 +191,9 @@ public class Driver {
               command.id(), client(command).observe(command.text("lock"), OBSERVE_WITHIN));
       case "next" -> nextLeader(command, reply);
       case "divide" -> workers.put(command.id(), Worker.start(client(command), command));
-      case "leave" -> requireNonNull(workers.get(command.number("hold"))).leave();
-      case "divided" -> requireNonNull(workers.get(command.number("hold"))).await();
+      case "status" -> reply.put("value", worker(command).state());
+      case "leave" -> worker(command).leave();
+      case "divided" -> worker(command).await();
       case "relock" -> relock(command, reply);
       case "reenter" -> reenter(command);
       case "timed_get" -> timedGet(command);
@@ -207,6 +209,10 @@ public class Driver {
 
   private Hold hold(Command command) {
     return requireNonNull(holds.get(command.number("hold")));
+  }
+
+  private Worker worker(Command command) {
+    return requireNonNull(workers.get(command.number("hold")));
   }
 
   Dlm connect(Command command) {

@@ -71,6 +71,10 @@ final class Acquisition {
     return attempt != null && attempt.isQueued();
   }
 
+  boolean isRenewalOverdue() {
+    return attempt != null && attempt.isRenewalOverdue();
+  }
+
   private void onDeadline() {
     boolean waitsForRoom =
         attempt == null && engine.router.isHealthy() && engine.sessions.hasLive(options.ttl());

@@ -47,6 +47,10 @@ final class Attempt {
     return operation.isQueued();
   }
 
+  boolean isRenewalOverdue() {
+    return session.isRenewalOverdue();
+  }
+
   DlmException timeout() {
     return operation.timeout();
   }

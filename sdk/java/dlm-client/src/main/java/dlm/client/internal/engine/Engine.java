@@ -143,6 +143,13 @@ public final class Engine {
     }
   }
 
+  /** Returns whether an acquire waits in the cluster's queue, and its session is being renewed. */
+  @SuppressWarnings("CollectionUndefinedEquality") // identity is meant
+  public boolean isQueued(CompletableFuture<?> result) {
+    Acquisition call = acquisitions.get(result);
+    return call != null && call.isQueued() && !call.isRenewalOverdue();
+  }
+
   public void read(Read.Builder read, CompletableFuture<ReadAnswer> result) {
     if (admits(result)) {
       reads.start(read, retryFor, result::complete, result::completeExceptionally);
@@ -380,7 +387,7 @@ public final class Engine {
     return ByteString.copyFrom(key);
   }
 
-  DlmException unavailable() {
+  public DlmException unavailable() {
     return new UnavailableException("no server answered in time: " + router.describeFailures());
   }
 }

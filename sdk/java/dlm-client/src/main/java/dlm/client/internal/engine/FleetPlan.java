@@ -1,151 +1,224 @@
 package dlm.client.internal.engine;
 
 import static dlm.client.internal.engine.Nanos.FOREVER;
-import static dlm.client.internal.engine.Nanos.MILLISECOND;
 import static dlm.client.internal.engine.Nanos.SECOND;
+import static java.util.Comparator.comparingInt;
+import static java.util.Objects.requireNonNull;
 
+import dlm.client.DlmException;
+import dlm.client.PartitionStatus;
+import dlm.client.UnavailableException;
+import dlm.client.WorkerStatus;
+import dlm.client.WorkerStatus.State;
+import java.util.BitSet;
 import java.util.List;
+import java.util.Optional;
+import java.util.OptionalInt;
+import org.jspecify.annotations.Nullable;
 
 /**
- * The decisions of one worker of a fleet, by the convention in docs/protocol.md. One thread passes
- * it any inputs, and then calls {@link #act}.
+ * The decisions of one worker of a fleet, by the convention in docs/protocol.md. One thread calls
+ * {@link #advance}, then any inputs, including those of the public parts, and then {@link #act}.
  */
 public final class FleetPlan {
-  /** What the plan asks for. No method may call the plan. A seat is one acquire of a partition. */
-  public interface Actions {
-    /** Acquires the membership. */
-    void join();
-
-    /** Releases the membership, and ends the watch. Neither causes a further input. */
-    void resign();
-
-    void lookUp();
-
-    /** Waits for one change of the members since the previous watch. The first ends at once. */
-    void watch();
-
-    void ask(long seat);
-
-    /** Cancels or releases a seat whose work has not started. */
-    void drop(long seat);
-
-    void start(long seat);
-
-    /** Says that a partition's work starts only when that of an earlier seat has ended. */
-    void reportDelay(int partition);
-
-    /** Tells the work to stop. Its partition is released when it has returned. */
-    void stop(long seat);
-  }
-
   /** Follows each loss and each failure. */
-  public static final long PAUSE = SECOND;
-
-  private static final long LEAST_LOOKUP_GAP = 250 * MILLISECOND;
-  private static final long LOOKUP_GAP_AT_REST = 5 * SECOND;
+  static final long PAUSE = SECOND;
 
   public final FleetSeats seats;
-  private final int partitions;
-  private final Actions actions;
+  public final FleetMarks marks;
+  public final FleetLookups lookups;
 
-  /** FOREVER while the membership is asked for or held. */
+  private final Timers timers = new Timers();
+  private final OptionalInt partitions;
+  private final FleetActions actions;
+  private final FleetHealth health;
+  private final FleetContact contact;
+
+  /** FOREVER while the membership is asked for or held, and once the worker is leaving. */
   private long joinAt;
 
-  /** The membership's token, or 0. */
-  private long token;
+  private @Nullable FleetMembership membership;
 
-  private boolean watching;
-  private boolean watchFails;
-  private boolean lookingUp;
+  /** Null unless the membership is held. */
+  private @Nullable FleetRollCall rollCall;
 
-  /** Whether the members may have changed since the latest lookup began. */
-  private boolean outdated;
+  private long ttl;
+  private long newestTokenAtLookup;
+  private long makeRoomFrom = -FOREVER;
+  private boolean leaving;
 
-  private long lookupBegan = -FOREVER;
-
-  /** The intervals count from here, so that a slow cluster gets fewer lookups. */
-  private long lookupEnded = -FOREVER;
-
-  public FleetPlan(int partitions, Actions actions, long now) {
+  /** Without a number of partitions, the fleet divides a pool. */
+  public FleetPlan(OptionalInt partitions, long grace, FleetActions actions, long now) {
     this.partitions = partitions;
     this.actions = actions;
-    seats = new FleetSeats(actions, now);
+    List<FleetLock> watched =
+        partitions.isPresent() ? List.of(FleetLock.MEMBERS) : List.of(FleetLock.values());
+    lookups = new FleetLookups(actions, watched);
+    seats = new FleetSeats(timers, actions, grace, this::onTrouble);
+    marks = new FleetMarks(seats, actions);
+    health = new FleetHealth(timers, seats, marks, actions, lookups::outdate);
+    contact = new FleetContact(timers, actions);
+    timers.advance(now);
+    contact.onCutOff();
     joinAt = now;
   }
 
-  public void onJoined(long granted) {
-    token = granted;
-    outdated = true;
+  private void onTrouble() {
+    health.checkSoon();
   }
 
-  /** Takes a loss of the membership, or a failure to get it. */
-  public void onMembershipEnded(long now) {
-    actions.resign();
-    token = 0;
-    watching = false;
-    joinAt = now + PAUSE;
+  public void advance(long now) {
+    timers.advance(now);
+  }
+
+  /** Returns the membership that is asked for or held. */
+  public FleetMembership membership() {
+    return requireNonNull(membership);
+  }
+
+  public void onJoined(long token, long membershipTtl) {
+    membership().onGranted();
+    rollCall = new FleetRollCall(token);
+    ttl = membershipTtl;
+    lookups.outdate();
+  }
+
+  public void onJoinFailed(DlmException failure) {
+    contact.onFailure(failure);
+    joinAgain();
+  }
+
+  public void onMembershipLost() {
+    joinAgain();
+  }
+
+  private void joinAgain() {
+    resign();
+    joinAt = timers.now() + PAUSE;
+  }
+
+  /** The membership goes first, or the others would not ask for the partitions that become free. */
+  private void resign() {
+    if (membership != null) {
+      membership.resign();
+    }
+    membership = null;
+    rollCall = null;
+    lookups.onResigned();
+    health.setWitness(0, ttl);
     seats.setShare(0);
   }
 
-  /** Takes the tokens of the members that are not revoked. */
-  public void onMembers(List<Long> members, long now) {
-    lookingUp = false;
-    lookupEnded = now;
-    if (members.contains(token)) { // otherwise the loss of the membership will follow
-      long rank = members.stream().filter(other -> other < token).count();
-      long count = members.size();
-      seats.setShare((int) ((partitions + count - 1 - rank) / count));
+  /** Stops all work. Go on until {@link #hasLeft}, so that work is aborted after its grace. */
+  public void leave() {
+    leaving = true;
+    joinAt = FOREVER;
+    contact.reset();
+    resign();
+  }
+
+  public boolean isLeaving() {
+    return leaving;
+  }
+
+  public boolean hasLeft() {
+    return leaving && seats.granted().isEmpty();
+  }
+
+  public void onLookup(FleetView view) {
+    lookups.onResult(view.members().size(), timers.now());
+    FleetRollCall call = rollCall;
+    if (call == null) {
+      return;
+    }
+    contact.onAnswer();
+    BitSet inService = view.inService();
+    if (inService != null) {
+      seats.stopOutOfService(inService, newestTokenAtLookup);
+    }
+    List<FleetMember> others =
+        view.members().stream().filter(member -> member.token() != call.token).toList();
+    if (others.size() == view.members().size()) {
+      return; // the lookup is older than the membership, or the membership's loss will follow
+    }
+    if (view.hasQueue() && shouldMakeRoom(others)) {
+      makeRoomFrom = timers.now() + ttl;
+      joinAgain();
+    } else {
+      rebalance(call, others, inService != null ? inService.cardinality() : partitions.getAsInt());
     }
   }
 
-  public void onLookupFailed(long now) {
-    lookingUp = false;
-    outdated = true;
-    lookupBegan = now + PAUSE - LEAST_LOOKUP_GAP;
+  private boolean shouldMakeRoom(List<FleetMember> others) {
+    boolean allUnwell =
+        health.published().isUnwell() && others.stream().allMatch(FleetMember::isUnwell);
+    return allUnwell && timers.now() >= makeRoomFrom;
   }
 
-  public void onChange() {
-    watching = false;
-    watchFails = false;
-    outdated = true;
+  private void rebalance(FleetRollCall call, List<FleetMember> others, int n) {
+    call.take(others, health.published(), n, lookups.interval() + SECOND, timers.now());
+    if (call.waits()) {
+      lookups.awaitAnswers();
+    }
+    membership().answer(call.seen(), health.published());
+    health.setWitness(call.witness(), ttl);
+    seats.setShare(call.share());
   }
 
-  public void onWatchFailed() {
-    watching = false;
-    watchFails = true;
+  public void onLookupFailed(DlmException failure) {
+    lookups.onFailure(timers.now());
+    if (rollCall == null) {
+      return;
+    }
+    if (failure instanceof UnavailableException) {
+      contact.onFailure(failure);
+    } else {
+      contact.onAnswer();
+    }
   }
 
   /** Does what is due, and returns when to call it again if no input comes. */
-  public long act(long now) {
+  public long act() {
+    long now = timers.now();
+    timers.advance(now); // the grace may be zero
     if (now >= joinAt) {
       joinAt = FOREVER;
-      actions.join();
+      membership = new FleetMembership(timers, actions, contact, health.published());
+      membership.join();
+    }
+    if (membership != null) {
+      membership.act();
     }
     if (now >= nextLookup()) {
-      beginLookup(now);
+      newestTokenAtLookup = seats.newestToken();
+      contact.expectAnswer();
+      lookups.begin(now);
     }
-    return Math.min(seats.act(now), Math.min(joinAt, nextLookup()));
+    marks.act();
+    return Math.min(Math.min(seats.act(), timers.next()), Math.min(joinAt, nextLookup()));
   }
 
   private long nextLookup() {
-    if (token == 0 || lookingUp) {
-      return FOREVER;
-    }
-    if (outdated) {
-      return lookupBegan + LEAST_LOOKUP_GAP;
-    }
-    return lookupEnded + (watchFails ? PAUSE : LOOKUP_GAP_AT_REST);
+    return rollCall == null ? FOREVER : lookups.next();
   }
 
-  /** Renews the watch only now, so that a burst of changes costs no more watches than lookups. */
-  private void beginLookup(long now) {
-    lookingUp = true;
-    outdated = false;
-    lookupBegan = now;
-    actions.lookUp();
-    if (!watching) {
-      watching = true;
-      actions.watch();
+  /** Changes nothing, so it needs no {@link #advance}. */
+  public WorkerStatus status(long now) {
+    List<PartitionStatus> all =
+        seats.granted().stream()
+            .map(seat -> seat.status(now))
+            .sorted(comparingInt(PartitionStatus::number))
+            .toList();
+    if (leaving) {
+      return new WorkerStatus(State.STOPPED, Optional.empty(), all);
     }
+    if (contact.isCutOff(now)) {
+      return new WorkerStatus(State.CUT_OFF, Optional.of(contact.describe()), all);
+    }
+    if (health.ailment().isPresent()) {
+      return new WorkerStatus(State.UNWELL, health.ailment(), all);
+    }
+    State state = seats.share() == 0 ? State.STANDING_BY : State.JOINED;
+    return new WorkerStatus(state, Optional.empty(), all);
   }
 }

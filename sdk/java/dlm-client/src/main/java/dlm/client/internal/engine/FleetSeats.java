@@ -2,41 +2,79 @@ package dlm.client.internal.engine;
 
 import static dlm.client.internal.engine.Nanos.FOREVER;
 
-import java.util.ArrayDeque;
-import java.util.Deque;
+import dlm.client.NamedSlot;
+import java.util.BitSet;
+import java.util.Collection;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Map;
+import java.util.SequencedSet;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Keeps a worker's partitions at its share. A seat is one acquire, and gets whichever partition is
- * free.
- *
- * <pre>
- * asked --&gt; held --no earlier work on the partition--&gt; working --&gt; stopping --&gt; ended
- * </pre>
+ * free. No input about one seat visits the others.
  */
 public final class FleetSeats {
   /** Leaves room in the session's window for the application's other calls. */
   static final int MAX_ASKED = 64;
 
-  private record Seat(long id, int partition) {}
-
-  private final FleetPlan.Actions actions;
+  private final Timers timers;
+  private final FleetActions actions;
+  private final long grace;
+  private final Runnable onTrouble;
 
   // Both count towards the share, and have the newest last.
-  private final Deque<Long> asked = new ArrayDeque<>();
-  private final Deque<Seat> held = new ArrayDeque<>();
+  private final SequencedSet<Long> asked = new LinkedHashSet<>();
+  private final SequencedSet<FleetSeat> held = new LinkedHashSet<>();
 
-  /** The seat whose work runs or is stopping, by partition. */
-  private final Map<Integer, Long> working = new HashMap<>();
+  /** By seat, from the grant until the release. */
+  private final Map<Long, FleetSeat> granted = new LinkedHashMap<>();
+
+  // By partition: the seat whose work runs or is stopping, and the one that waits for that.
+  private final Map<Integer, FleetSeat> working = new HashMap<>();
+  private final Map<Integer, FleetSeat> waiting = new HashMap<>();
 
   private int share;
   private long lastId;
-  private long askFrom;
+  private long newestToken;
+  private long askFrom = -FOREVER;
 
-  FleetSeats(FleetPlan.Actions actions, long now) {
+  /** Runs onTrouble whenever work fails or is told to stop. */
+  FleetSeats(Timers timers, FleetActions actions, long grace, Runnable onTrouble) {
+    this.timers = timers;
     this.actions = actions;
-    askFrom = now;
+    this.grace = grace;
+    this.onTrouble = onTrouble;
+  }
+
+  int share() {
+    return share;
+  }
+
+  long newestToken() {
+    return newestToken;
+  }
+
+  /** Returns the seats that count towards the share, and have a partition. */
+  Collection<FleetSeat> held() {
+    return held;
+  }
+
+  /** Also includes the seats whose work is stopping. */
+  Collection<FleetSeat> granted() {
+    return granted.values();
+  }
+
+  boolean isGranted(FleetSeat seat) {
+    return granted.containsKey(seat.id);
+  }
+
+  /** Returns whether a seat's work is overdue, or the earlier work for which it waits. */
+  boolean hangs(FleetSeat seat) {
+    return working.getOrDefault(seat.partition, seat).isOverdue(timers.now());
   }
 
   void setShare(int due) {
@@ -45,7 +83,7 @@ public final class FleetSeats {
       actions.drop(asked.removeLast());
     }
     while (surplus() > 0) {
-      giveUp(held.removeLast());
+      giveUp(held.getLast());
     }
   }
 
@@ -53,57 +91,101 @@ public final class FleetSeats {
     return asked.size() + held.size() - share;
   }
 
-  /** Takes the grant of a seat that was not dropped. */
-  public void onGranted(long id, int partition) {
-    asked.remove(id);
-    Seat seat = new Seat(id, partition);
-    held.add(seat);
-    startIfFree(seat);
-  }
-
-  /** Earlier work on the partition may have outlived its lease. */
-  private void startIfFree(Seat seat) {
-    if (working.putIfAbsent(seat.partition, seat.id) == null) {
-      actions.start(seat.id);
-    } else {
-      actions.reportDelay(seat.partition);
-    }
-  }
-
-  /** Takes a loss or a failed acquire. It ignores a seat that no longer counts. */
-  public void onLost(long id, long now) {
-    if (asked.remove(id)) {
-      actions.drop(id);
-      askFrom = now + FleetPlan.PAUSE;
-    }
-    for (Seat seat : held) {
-      if (seat.id == id) {
-        held.remove(seat);
+  /** Spares the grants after a token, whose slots may have been enabled since the lookup. */
+  void stopOutOfService(BitSet inService, long upToToken) {
+    for (FleetSeat seat : List.copyOf(held)) {
+      if (seat.token <= upToToken && !inService.get(seat.partition)) {
         giveUp(seat);
-        askFrom = now + FleetPlan.PAUSE;
-        return;
       }
     }
   }
 
-  private void giveUp(Seat seat) {
-    if (Long.valueOf(seat.id).equals(working.get(seat.partition))) {
-      actions.stop(seat.id);
+  /** Takes the grant of a seat that was not dropped. */
+  public void onGranted(long id, NamedSlot slot, long token, long ttl) {
+    FleetSeat seat = new FleetSeat(id, slot, token, ttl, grace, timers, actions);
+    asked.remove(id);
+    held.add(seat);
+    granted.put(id, seat);
+    newestToken = Math.max(newestToken, token);
+    if (working.putIfAbsent(seat.partition, seat) == null) {
+      seat.run();
     } else {
-      actions.drop(seat.id);
+      delay(seat);
     }
   }
 
-  /** Takes the end of a seat's work, which may have seen a loss before this class does. */
-  public void onEnded(long id, int partition, long now) {
-    onLost(id, now);
-    working.remove(partition);
-    held.stream().filter(seat -> seat.partition == partition).forEach(this::startIfFree);
+  /** Earlier work on the partition has outlived its lease. */
+  private void delay(FleetSeat seat) {
+    FleetSeat superseded = waiting.get(seat.partition);
+    if (superseded != null) { // this grant has overtaken the news of its loss
+      onLost(superseded.id);
+    }
+    waiting.put(seat.partition, seat);
+    actions.reportDelay(seat.partition);
   }
 
-  long act(long now) {
+  /** Takes the end of one run of the work, which was not told to stop. */
+  public void onReturned(long id, @Nullable Throwable failure) {
+    FleetSeat seat = granted.get(id);
+    if (seat != null) {
+      seat.onReturned(failure);
+    }
+    if (failure != null) {
+      onTrouble.run();
+    }
+  }
+
+  /** Takes a loss or a failed acquire. It ignores a seat that was dropped. */
+  public void onLost(long id) {
+    FleetSeat seat = granted.get(id);
+    if (asked.remove(id)) {
+      actions.drop(id);
+      askFrom = timers.now() + FleetPlan.PAUSE;
+    } else if (seat != null) {
+      if (held.contains(seat)) {
+        giveUp(seat);
+        askFrom = timers.now() + FleetPlan.PAUSE;
+      }
+      seat.onLost();
+    }
+  }
+
+  private void giveUp(FleetSeat seat) {
+    held.remove(seat);
+    if (waiting.remove(seat.partition, seat)) {
+      release(seat);
+    } else {
+      seat.stop();
+      onTrouble.run();
+    }
+  }
+
+  private void release(FleetSeat seat) {
+    granted.remove(seat.id);
+    seat.drop();
+  }
+
+  /** Takes the final end of a seat's work, which may have seen a loss before this class does. */
+  public void onEnded(long id) {
+    FleetSeat seat = granted.get(id);
+    if (seat == null) { // a lack of memory can repeat the input
+      return;
+    }
+    if (held.remove(seat)) {
+      askFrom = timers.now() + FleetPlan.PAUSE;
+    }
+    working.remove(seat.partition);
+    release(seat);
+    FleetSeat successor = waiting.remove(seat.partition);
+    if (successor != null) {
+      working.put(successor.partition, successor);
+      successor.run();
+    }
+  }
+
+  long act() {
     while (surplus() < 0 && asked.size() < MAX_ASKED) {
-      if (now < askFrom) {
+      if (timers.now() < askFrom) {
         return askFrom;
       }
       asked.add(++lastId);

@@ -12,6 +12,7 @@ import dlm.v1.Dlm.Ending;
 import dlm.v1.Dlm.Reason;
 import dlm.v1.Dlm.Release;
 import dlm.v1.Dlm.Request;
+import dlm.v1.Dlm.SetValue;
 import dlm.v1.Dlm.SlotRange;
 import java.lang.System.Logger.Level;
 import java.util.List;
@@ -32,6 +33,7 @@ public final class Grant {
   public final LockOptions options;
   public final Map<String, Long> tokens;
   public final long token;
+  public final long ttl;
   public final List<SlotRange> slots;
   public final SlotMarks marks = new SlotMarks();
 
@@ -73,6 +75,7 @@ public final class Grant {
     this.tokens = tokens;
     this.slots = slots;
     token = requireNonNull(tokens.get(options.name()));
+    ttl = session.ttl();
     stopTime = options.stopEarly() ? session.stopTime() : 0;
     limit = new HoldLimit(engine, this, deadline);
     writes = new Writes(engine, this);
@@ -209,6 +212,33 @@ public final class Grant {
       String lock, String file, @Nullable ByteString data, CompletableFuture<Long> result) {
     if (admits(result) && !engine.failsInOutage(result)) {
       writes.add(lock, file, data, result);
+    }
+  }
+
+  /**
+   * Sets the value of the first lock. The result is false if the hold has ended. Concurrent calls
+   * may take effect in any order.
+   */
+  public void setValue(String value, CompletableFuture<Boolean> result) {
+    if (lost.isDone() || ending != null) {
+      result.complete(false);
+    } else if (!engine.failsInOutage(result)) {
+      SetValue.Builder change =
+          SetValue.newBuilder()
+              .setLock(options.name())
+              .setToken(token)
+              .setValue(ByteString.copyFromUtf8(value));
+      session.window.submit(
+          Request.newBuilder().setSetValue(change), (sent, answer) -> onValueSet(answer, result));
+    }
+  }
+
+  /** The request may have crossed the release, so a rejected token proves no loss. */
+  private void onValueSet(Answer answer, CompletableFuture<Boolean> result) {
+    if (Reasons.isOk(answer) || Reasons.holdLoss(answer.getReason()) != null) {
+      result.complete(Reasons.isOk(answer));
+    } else {
+      result.completeExceptionally(engine.failure(answer));
     }
   }
 
