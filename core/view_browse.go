@@ -71,6 +71,11 @@ func (b *browser) view(op *dlmv1.Browse) reject.Rejection {
 		return reject.Rejection{}
 	case *dlmv1.Browse_Overview:
 		return b.overview(view.Overview)
+	case *dlmv1.Browse_Fleets:
+		return b.fleets(view.Fleets)
+	case *dlmv1.Browse_Fleet:
+		b.fleet(view.Fleet)
+		return reject.Rejection{}
 	}
 	return reject.Unsupported("the read has no view that this version supports")
 }
@@ -135,9 +140,10 @@ func (b *browser) overview(op *dlmv1.Browse_Ranking) reject.Rejection {
 	out.MayRead = b.readable.Patterns()
 	out.MayRevoke = b.c.permittedNames(b.caller, permission.Revoke).Patterns()
 	out.MayChangePools = b.c.permittedNames(b.caller, permission.Pools).Patterns()
-	b.addContended(names, n, int(op.GetQueues()))
+	fleetLocks := b.addFleets(op.GetPrefix(), n)
+	b.addContended(names, fleetLocks, n, int(op.GetQueues()))
 	b.addStuck(names, n)
-	b.addPools(names, n)
+	b.addPools(names, fleetLocks, n)
 	f = b.c.listHistory(b.answer, &dlmv1.ListHistory{Losses: true, Limit: uint64(n)}, names.Has)
 	b.answer.More = false // an overview has no next page
 	return f
@@ -161,12 +167,15 @@ func longestQueueFirst(x, y *lock) int {
 }
 
 // addContended counts the contended locks, and lists the longest waits and the longest queues.
-func (b *browser) addContended(names container.NameSet, waits, queues int) {
+func (b *browser) addContended(names container.NameSet, fleetLocks map[string]bool, waits, queues int) {
 	out, bytes := b.answer.Browse, 0
 	var byWait, byQueue []*lock
 	for l := range b.c.locks.contended.In(names) {
 		if !b.examine() {
 			break
+		}
+		if fleetLocks[l.name] {
+			continue
 		}
 		out.ContendedLocks++
 		out.Waiters += uint64(l.waiters.Len)
@@ -210,7 +219,7 @@ func (b *browser) addStuck(names container.NameSet, n int) {
 }
 
 // addPools counts the pools, and lists at most n full ones, n blocked ones and n with disabled slots.
-func (b *browser) addPools(names container.NameSet, n int) {
+func (b *browser) addPools(names container.NameSet, fleetLocks map[string]bool, n int) {
 	a, bytes := b.answer, 0
 	var withDisabled []*dlmv1.PoolInfo
 	addTo := func(list *[]*dlmv1.PoolInfo, info *dlmv1.PoolInfo) {
@@ -231,6 +240,8 @@ func (b *browser) addPools(names container.NameSet, n int) {
 		case info.Blocked():
 			a.Browse.BlockedPools++
 			addTo(&a.Browse.Blocked, info)
+		case fleetLocks[p.name]:
+			continue
 		case !info.HasFreeSlot():
 			a.Browse.FullPools++
 			addTo(&a.Pools, info)

@@ -3,7 +3,7 @@ package architecture
 // deterministic lists the packages that behave as functions of their inputs. Most run in the simulator.
 var deterministic = paths{
 	"dlm/core/...", "dlm/replica/...", "dlm/wal", "dlm/wal/vfs", "dlm/client/engine/...", "dlm/client/internal/fleet",
-	"dlm/internal/acl", "dlm/internal/inventory", "dlm/internal/jwttext", "dlm/internal/memberid",
+	"dlm/internal/acl", "dlm/internal/fleetvalue", "dlm/internal/inventory", "dlm/internal/jwttext", "dlm/internal/memberid",
 	"dlm/internal/peersecret", "dlm/internal/shell", "dlm/internal/slew",
 	"dlm/netsim", "dlm/sim", "dlm/sim/history", "dlm/sim/internal/...", "dlm/sim/plan", "dlm/sim/simdisk", "dlm/sim/spec",
 	"dlm/sim/trace",

@@ -532,6 +532,132 @@ func (EndedHold_End) EnumDescriptor() ([]byte, []int) {
 	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{44, 0}
 }
 
+type Fleet_WorkerState int32
+
+const (
+	Fleet_WORKER_STATE_UNSPECIFIED Fleet_WorkerState = 0
+	Fleet_WORKER_STATE_WORKING     Fleet_WorkerState = 1
+	Fleet_WORKER_STATE_STANDING_BY Fleet_WorkerState = 2 // it has no partition, or waits for a membership
+	Fleet_WORKER_STATE_LEAVING     Fleet_WorkerState = 3 // it has partitions, but no membership
+	// The remaining ones are sick.
+	Fleet_WORKER_STATE_FAILING        Fleet_WorkerState = 4 // all its work fails, but it keeps its share
+	Fleet_WORKER_STATE_UNWELL_FAILING Fleet_WorkerState = 5
+	Fleet_WORKER_STATE_UNWELL_HUNG    Fleet_WorkerState = 6
+	Fleet_WORKER_STATE_SILENT         Fleet_WorkerState = 7 // it has missed a renewal, or not answered a join
+)
+
+// Enum value maps for Fleet_WorkerState.
+var (
+	Fleet_WorkerState_name = map[int32]string{
+		0: "WORKER_STATE_UNSPECIFIED",
+		1: "WORKER_STATE_WORKING",
+		2: "WORKER_STATE_STANDING_BY",
+		3: "WORKER_STATE_LEAVING",
+		4: "WORKER_STATE_FAILING",
+		5: "WORKER_STATE_UNWELL_FAILING",
+		6: "WORKER_STATE_UNWELL_HUNG",
+		7: "WORKER_STATE_SILENT",
+	}
+	Fleet_WorkerState_value = map[string]int32{
+		"WORKER_STATE_UNSPECIFIED":    0,
+		"WORKER_STATE_WORKING":        1,
+		"WORKER_STATE_STANDING_BY":    2,
+		"WORKER_STATE_LEAVING":        3,
+		"WORKER_STATE_FAILING":        4,
+		"WORKER_STATE_UNWELL_FAILING": 5,
+		"WORKER_STATE_UNWELL_HUNG":    6,
+		"WORKER_STATE_SILENT":         7,
+	}
+)
+
+func (x Fleet_WorkerState) Enum() *Fleet_WorkerState {
+	p := new(Fleet_WorkerState)
+	*p = x
+	return p
+}
+
+func (x Fleet_WorkerState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Fleet_WorkerState) Descriptor() protoreflect.EnumDescriptor {
+	return file_dlm_v1_dlm_proto_enumTypes[7].Descriptor()
+}
+
+func (Fleet_WorkerState) Type() protoreflect.EnumType {
+	return &file_dlm_v1_dlm_proto_enumTypes[7]
+}
+
+func (x Fleet_WorkerState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Fleet_WorkerState.Descriptor instead.
+func (Fleet_WorkerState) EnumDescriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47, 0}
+}
+
+type Fleet_PartitionState int32
+
+const (
+	Fleet_PARTITION_STATE_UNSPECIFIED   Fleet_PartitionState = 0
+	Fleet_PARTITION_STATE_HEALTHY       Fleet_PartitionState = 1
+	Fleet_PARTITION_STATE_REVOKED       Fleet_PartitionState = 2
+	Fleet_PARTITION_STATE_HUNG          Fleet_PartitionState = 3
+	Fleet_PARTITION_STATE_FAILING       Fleet_PartitionState = 4
+	Fleet_PARTITION_STATE_WORKER_UNWELL Fleet_PartitionState = 5
+	Fleet_PARTITION_STATE_WORKER_SILENT Fleet_PartitionState = 6
+)
+
+// Enum value maps for Fleet_PartitionState.
+var (
+	Fleet_PartitionState_name = map[int32]string{
+		0: "PARTITION_STATE_UNSPECIFIED",
+		1: "PARTITION_STATE_HEALTHY",
+		2: "PARTITION_STATE_REVOKED",
+		3: "PARTITION_STATE_HUNG",
+		4: "PARTITION_STATE_FAILING",
+		5: "PARTITION_STATE_WORKER_UNWELL",
+		6: "PARTITION_STATE_WORKER_SILENT",
+	}
+	Fleet_PartitionState_value = map[string]int32{
+		"PARTITION_STATE_UNSPECIFIED":   0,
+		"PARTITION_STATE_HEALTHY":       1,
+		"PARTITION_STATE_REVOKED":       2,
+		"PARTITION_STATE_HUNG":          3,
+		"PARTITION_STATE_FAILING":       4,
+		"PARTITION_STATE_WORKER_UNWELL": 5,
+		"PARTITION_STATE_WORKER_SILENT": 6,
+	}
+)
+
+func (x Fleet_PartitionState) Enum() *Fleet_PartitionState {
+	p := new(Fleet_PartitionState)
+	*p = x
+	return p
+}
+
+func (x Fleet_PartitionState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Fleet_PartitionState) Descriptor() protoreflect.EnumDescriptor {
+	return file_dlm_v1_dlm_proto_enumTypes[8].Descriptor()
+}
+
+func (Fleet_PartitionState) Type() protoreflect.EnumType {
+	return &file_dlm_v1_dlm_proto_enumTypes[8]
+}
+
+func (x Fleet_PartitionState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Fleet_PartitionState.Descriptor instead.
+func (Fleet_PartitionState) EnumDescriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47, 1}
+}
+
 // Request is one operation from a client. It is proposed, logged and applied in this form.
 //
 // Identity. The pair (session, sequence) identifies a request. Sequence numbers start at 1 and
@@ -4956,6 +5082,8 @@ type Browse struct {
 	//	*Browse_History
 	//	*Browse_Session
 	//	*Browse_Overview
+	//	*Browse_Fleets
+	//	*Browse_Fleet
 	View isBrowse_View `protobuf_oneof:"view"`
 	// List at most this many holders, and as many waiters, of each lock, with a waiting upgrade first.
 	// 0 lists them as ListLocks does.
@@ -5048,6 +5176,24 @@ func (x *Browse) GetOverview() *Browse_Ranking {
 	return nil
 }
 
+func (x *Browse) GetFleets() *ListLocks {
+	if x != nil {
+		if x, ok := x.View.(*Browse_Fleets); ok {
+			return x.Fleets
+		}
+	}
+	return nil
+}
+
+func (x *Browse) GetFleet() string {
+	if x != nil {
+		if x, ok := x.View.(*Browse_Fleet); ok {
+			return x.Fleet
+		}
+	}
+	return ""
+}
+
 func (x *Browse) GetParties() uint64 {
 	if x != nil {
 		return x.Parties
@@ -5089,8 +5235,20 @@ type Browse_Session struct {
 
 type Browse_Overview struct {
 	// Returns: the locks that have waiters, longest wait first; the pools without a free slot; the
-	// latest losses in history; and the counts and permissions in browse.
+	// latest losses in history; and the counts, permissions and fleets in browse. Fleets are full and
+	// have waiters by design, so their locks count as neither, nor do their disabled slots count.
 	Overview *Browse_Ranking `protobuf:"bytes,5,opt,name=overview,proto3,oneof"`
+}
+
+type Browse_Fleets struct {
+	// Returns: browse.fleets without workers and partitions, in order of name, and more. The prefix
+	// applies to a fleet's name with a final slash.
+	Fleets *ListLocks `protobuf:"bytes,11,opt,name=fleets,proto3,oneof"`
+}
+
+type Browse_Fleet struct {
+	// Returns: the fleet of this name in browse.fleets, if there is one.
+	Fleet string `protobuf:"bytes,12,opt,name=fleet,proto3,oneof"`
 }
 
 func (*Browse_Locks) isBrowse_View() {}
@@ -5102,6 +5260,10 @@ func (*Browse_History) isBrowse_View() {}
 func (*Browse_Session) isBrowse_View() {}
 
 func (*Browse_Overview) isBrowse_View() {}
+
+func (*Browse_Fleets) isBrowse_View() {}
+
+func (*Browse_Fleet) isBrowse_View() {}
 
 type BrowseAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5131,7 +5293,14 @@ type BrowseAnswer struct {
 	// The number of disabled slots in all pools, including those that still have a holder.
 	DisabledSlots uint64 `protobuf:"varint,16,opt,name=disabled_slots,json=disabledSlots,proto3" json:"disabled_slots,omitempty"`
 	// The pools that have such slots, in order of name.
-	WithDisabled  []*PoolInfo `protobuf:"bytes,17,rep,name=with_disabled,json=withDisabled,proto3" json:"with_disabled,omitempty"`
+	WithDisabled []*PoolInfo `protobuf:"bytes,17,rep,name=with_disabled,json=withDisabled,proto3" json:"with_disabled,omitempty"`
+	// In an overview, the sick ones come first, and none has workers and partitions.
+	Fleets []*Fleet `protobuf:"bytes,18,rep,name=fleets,proto3" json:"fleets,omitempty"`
+	// The number of fleets, and of those that are sick.
+	FleetCount uint64 `protobuf:"varint,19,opt,name=fleet_count,json=fleetCount,proto3" json:"fleet_count,omitempty"`
+	SickFleets uint64 `protobuf:"varint,20,opt,name=sick_fleets,json=sickFleets,proto3" json:"sick_fleets,omitempty"`
+	// The fleets with n that have recently lost their last worker, latest first.
+	StoppedFleets []*StoppedFleet `protobuf:"bytes,21,rep,name=stopped_fleets,json=stoppedFleets,proto3" json:"stopped_fleets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5285,6 +5454,239 @@ func (x *BrowseAnswer) GetWithDisabled() []*PoolInfo {
 	return nil
 }
 
+func (x *BrowseAnswer) GetFleets() []*Fleet {
+	if x != nil {
+		return x.Fleets
+	}
+	return nil
+}
+
+func (x *BrowseAnswer) GetFleetCount() uint64 {
+	if x != nil {
+		return x.FleetCount
+	}
+	return 0
+}
+
+func (x *BrowseAnswer) GetSickFleets() uint64 {
+	if x != nil {
+		return x.SickFleets
+	}
+	return 0
+}
+
+func (x *BrowseAnswer) GetStoppedFleets() []*StoppedFleet {
+	if x != nil {
+		return x.StoppedFleets
+	}
+	return nil
+}
+
+// Fleet is the server's judgement of the locks NAME/members and NAME/partitions; see "Fleets" in
+// docs/protocol.md. Only a caller that may read both sees it.
+type Fleet struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// NAME/partitions is a pool.
+	Pool bool `protobuf:"varint,2,opt,name=pool,proto3" json:"pool,omitempty"`
+	// The number of partitions: n, or the slots in service.
+	Partitions uint64 `protobuf:"varint,3,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	// How many of them nobody holds, and how many have no healthy owner, which includes the former.
+	Unowned   uint64 `protobuf:"varint,4,opt,name=unowned,proto3" json:"unowned,omitempty"`
+	Unhealthy uint64 `protobuf:"varint,5,opt,name=unhealthy,proto3" json:"unhealthy,omitempty"`
+	// The number of disabled slots.
+	Paused uint64 `protobuf:"varint,6,opt,name=paused,proto3" json:"paused,omitempty"`
+	// For each state, in their order.
+	WorkerCounts []*Fleet_Count `protobuf:"bytes,7,rep,name=worker_counts,json=workerCounts,proto3" json:"worker_counts,omitempty"`
+	// A partition has no healthy owner, or a worker is sick.
+	Sick bool `protobuf:"varint,8,opt,name=sick,proto3" json:"sick,omitempty"`
+	// Up to three, with the most deaths first.
+	CrashLoops []*Fleet_CrashLoop `protobuf:"bytes,9,rep,name=crash_loops,json=crashLoops,proto3" json:"crash_loops,omitempty"`
+	// Those that are sick or have an unhealthy partition come first, and then the oldest.
+	Workers []*Fleet_Worker `protobuf:"bytes,10,rep,name=workers,proto3" json:"workers,omitempty"`
+	// The partitions and the disabled slots that nobody holds. Named ones have no attributes.
+	UnownedSlots []*SlotRange `protobuf:"bytes,11,rep,name=unowned_slots,json=unownedSlots,proto3" json:"unowned_slots,omitempty"`
+	PausedSlots  []*SlotRange `protobuf:"bytes,12,rep,name=paused_slots,json=pausedSlots,proto3" json:"paused_slots,omitempty"`
+	// The lists are incomplete, because they would not fit into a message. The counts are complete.
+	Truncated     bool `protobuf:"varint,13,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fleet) Reset() {
+	*x = Fleet{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fleet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fleet) ProtoMessage() {}
+
+func (x *Fleet) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fleet.ProtoReflect.Descriptor instead.
+func (*Fleet) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *Fleet) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Fleet) GetPool() bool {
+	if x != nil {
+		return x.Pool
+	}
+	return false
+}
+
+func (x *Fleet) GetPartitions() uint64 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *Fleet) GetUnowned() uint64 {
+	if x != nil {
+		return x.Unowned
+	}
+	return 0
+}
+
+func (x *Fleet) GetUnhealthy() uint64 {
+	if x != nil {
+		return x.Unhealthy
+	}
+	return 0
+}
+
+func (x *Fleet) GetPaused() uint64 {
+	if x != nil {
+		return x.Paused
+	}
+	return 0
+}
+
+func (x *Fleet) GetWorkerCounts() []*Fleet_Count {
+	if x != nil {
+		return x.WorkerCounts
+	}
+	return nil
+}
+
+func (x *Fleet) GetSick() bool {
+	if x != nil {
+		return x.Sick
+	}
+	return false
+}
+
+func (x *Fleet) GetCrashLoops() []*Fleet_CrashLoop {
+	if x != nil {
+		return x.CrashLoops
+	}
+	return nil
+}
+
+func (x *Fleet) GetWorkers() []*Fleet_Worker {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+func (x *Fleet) GetUnownedSlots() []*SlotRange {
+	if x != nil {
+		return x.UnownedSlots
+	}
+	return nil
+}
+
+func (x *Fleet) GetPausedSlots() []*SlotRange {
+	if x != nil {
+		return x.PausedSlots
+	}
+	return nil
+}
+
+func (x *Fleet) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+type StoppedFleet struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The stamp at which its last membership ended.
+	Stopped       uint64 `protobuf:"varint,2,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoppedFleet) Reset() {
+	*x = StoppedFleet{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoppedFleet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoppedFleet) ProtoMessage() {}
+
+func (x *StoppedFleet) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoppedFleet.ProtoReflect.Descriptor instead.
+func (*StoppedFleet) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *StoppedFleet) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *StoppedFleet) GetStopped() uint64 {
+	if x != nil {
+		return x.Stopped
+	}
+	return 0
+}
+
 // SessionLock is one hold or one wait of a session.
 type SessionLock struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -5301,7 +5703,7 @@ type SessionLock struct {
 
 func (x *SessionLock) Reset() {
 	*x = SessionLock{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5313,7 +5715,7 @@ func (x *SessionLock) String() string {
 func (*SessionLock) ProtoMessage() {}
 
 func (x *SessionLock) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[47]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5326,7 +5728,7 @@ func (x *SessionLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLock.ProtoReflect.Descriptor instead.
 func (*SessionLock) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SessionLock) GetLock() *LockInfo {
@@ -5383,7 +5785,7 @@ type ListPools struct {
 
 func (x *ListPools) Reset() {
 	*x = ListPools{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5395,7 +5797,7 @@ func (x *ListPools) String() string {
 func (*ListPools) ProtoMessage() {}
 
 func (x *ListPools) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[48]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5408,7 +5810,7 @@ func (x *ListPools) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPools.ProtoReflect.Descriptor instead.
 func (*ListPools) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{48}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListPools) GetPrefix() string {
@@ -5482,7 +5884,7 @@ type PoolInfo struct {
 
 func (x *PoolInfo) Reset() {
 	*x = PoolInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5494,7 +5896,7 @@ func (x *PoolInfo) String() string {
 func (*PoolInfo) ProtoMessage() {}
 
 func (x *PoolInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[49]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5507,7 +5909,7 @@ func (x *PoolInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolInfo.ProtoReflect.Descriptor instead.
 func (*PoolInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{49}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PoolInfo) GetPool() string {
@@ -5670,7 +6072,7 @@ type Shortage struct {
 
 func (x *Shortage) Reset() {
 	*x = Shortage{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5682,7 +6084,7 @@ func (x *Shortage) String() string {
 func (*Shortage) ProtoMessage() {}
 
 func (x *Shortage) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[50]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5695,7 +6097,7 @@ func (x *Shortage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shortage.ProtoReflect.Descriptor instead.
 func (*Shortage) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{50}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Shortage) GetSelector() string {
@@ -5778,7 +6180,7 @@ type DisabledSlot struct {
 
 func (x *DisabledSlot) Reset() {
 	*x = DisabledSlot{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5790,7 +6192,7 @@ func (x *DisabledSlot) String() string {
 func (*DisabledSlot) ProtoMessage() {}
 
 func (x *DisabledSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[51]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5803,7 +6205,7 @@ func (x *DisabledSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisabledSlot.ProtoReflect.Descriptor instead.
 func (*DisabledSlot) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{51}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DisabledSlot) GetSlot() uint64 {
@@ -5864,7 +6266,7 @@ type SlotReason struct {
 
 func (x *SlotReason) Reset() {
 	*x = SlotReason{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5876,7 +6278,7 @@ func (x *SlotReason) String() string {
 func (*SlotReason) ProtoMessage() {}
 
 func (x *SlotReason) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[52]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5889,7 +6291,7 @@ func (x *SlotReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotReason.ProtoReflect.Descriptor instead.
 func (*SlotReason) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{52}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SlotReason) GetWhy() string {
@@ -5931,7 +6333,7 @@ type ListMembers struct {
 
 func (x *ListMembers) Reset() {
 	*x = ListMembers{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5943,7 +6345,7 @@ func (x *ListMembers) String() string {
 func (*ListMembers) ProtoMessage() {}
 
 func (x *ListMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[53]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5956,7 +6358,7 @@ func (x *ListMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembers.ProtoReflect.Descriptor instead.
 func (*ListMembers) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{53}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
 }
 
 // GetRights reads the permissions, or checks one permission if `verb` is set.
@@ -5977,7 +6379,7 @@ type GetRights struct {
 
 func (x *GetRights) Reset() {
 	*x = GetRights{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5989,7 +6391,7 @@ func (x *GetRights) String() string {
 func (*GetRights) ProtoMessage() {}
 
 func (x *GetRights) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[54]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6002,7 +6404,7 @@ func (x *GetRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRights.ProtoReflect.Descriptor instead.
 func (*GetRights) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{54}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetRights) GetWho() string {
@@ -6074,7 +6476,7 @@ type ReadAnswer struct {
 
 func (x *ReadAnswer) Reset() {
 	*x = ReadAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6086,7 +6488,7 @@ func (x *ReadAnswer) String() string {
 func (*ReadAnswer) ProtoMessage() {}
 
 func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[55]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6099,7 +6501,7 @@ func (x *ReadAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAnswer.ProtoReflect.Descriptor instead.
 func (*ReadAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{55}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReadAnswer) GetId() uint64 {
@@ -6328,7 +6730,7 @@ type LockInfo struct {
 
 func (x *LockInfo) Reset() {
 	*x = LockInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6340,7 +6742,7 @@ func (x *LockInfo) String() string {
 func (*LockInfo) ProtoMessage() {}
 
 func (x *LockInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[56]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6353,7 +6755,7 @@ func (x *LockInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockInfo.ProtoReflect.Descriptor instead.
 func (*LockInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{56}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LockInfo) GetLock() string {
@@ -6472,7 +6874,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6484,7 +6886,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[57]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6497,7 +6899,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{57}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -6650,7 +7052,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6662,7 +7064,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[58]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6675,7 +7077,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{58}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -6794,7 +7196,7 @@ type WaitExplanation struct {
 
 func (x *WaitExplanation) Reset() {
 	*x = WaitExplanation{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6806,7 +7208,7 @@ func (x *WaitExplanation) String() string {
 func (*WaitExplanation) ProtoMessage() {}
 
 func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[59]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6819,7 +7221,7 @@ func (x *WaitExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExplanation.ProtoReflect.Descriptor instead.
 func (*WaitExplanation) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{59}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *WaitExplanation) GetObstacles() []*Obstacle {
@@ -6882,7 +7284,7 @@ type Obstacle struct {
 
 func (x *Obstacle) Reset() {
 	*x = Obstacle{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6894,7 +7296,7 @@ func (x *Obstacle) String() string {
 func (*Obstacle) ProtoMessage() {}
 
 func (x *Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[60]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6907,7 +7309,7 @@ func (x *Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Obstacle.ProtoReflect.Descriptor instead.
 func (*Obstacle) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{60}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Obstacle) GetLock() string {
@@ -7005,7 +7407,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7017,7 +7419,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[61]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7030,7 +7432,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{61}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SessionInfo) GetSession() uint64 {
@@ -7119,7 +7521,7 @@ type FileInfo struct {
 
 func (x *FileInfo) Reset() {
 	*x = FileInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7131,7 +7533,7 @@ func (x *FileInfo) String() string {
 func (*FileInfo) ProtoMessage() {}
 
 func (x *FileInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[62]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7144,7 +7546,7 @@ func (x *FileInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileInfo.ProtoReflect.Descriptor instead.
 func (*FileInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{62}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *FileInfo) GetFile() string {
@@ -7238,7 +7640,7 @@ type MemberInfo struct {
 
 func (x *MemberInfo) Reset() {
 	*x = MemberInfo{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7250,7 +7652,7 @@ func (x *MemberInfo) String() string {
 func (*MemberInfo) ProtoMessage() {}
 
 func (x *MemberInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[63]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7263,7 +7665,7 @@ func (x *MemberInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberInfo.ProtoReflect.Descriptor instead.
 func (*MemberInfo) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{63}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *MemberInfo) GetMember() *Member {
@@ -7432,7 +7834,7 @@ type DownloadProgress struct {
 
 func (x *DownloadProgress) Reset() {
 	*x = DownloadProgress{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7444,7 +7846,7 @@ func (x *DownloadProgress) String() string {
 func (*DownloadProgress) ProtoMessage() {}
 
 func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[64]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7457,7 +7859,7 @@ func (x *DownloadProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadProgress.ProtoReflect.Descriptor instead.
 func (*DownloadProgress) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{64}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *DownloadProgress) GetReceivedBytes() uint64 {
@@ -7499,7 +7901,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7511,7 +7913,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[65]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7524,7 +7926,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{65}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Status) GetClusterId() []byte {
@@ -7636,7 +8038,7 @@ type ClientFrame struct {
 
 func (x *ClientFrame) Reset() {
 	*x = ClientFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7648,7 +8050,7 @@ func (x *ClientFrame) String() string {
 func (*ClientFrame) ProtoMessage() {}
 
 func (x *ClientFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[66]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7661,7 +8063,7 @@ func (x *ClientFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientFrame.ProtoReflect.Descriptor instead.
 func (*ClientFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{66}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ClientFrame) GetRequests() []*Request {
@@ -7692,7 +8094,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7704,7 +8106,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[67]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7717,7 +8119,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{67}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ServerFrame) GetHello() *Hello {
@@ -7787,7 +8189,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7799,7 +8201,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[68]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7812,7 +8214,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{68}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Hello) GetClusterId() []byte {
@@ -7913,7 +8315,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7925,7 +8327,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[69]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7938,7 +8340,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{69}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *BackupRequest) GetConfirmationKey() uint64 {
@@ -7967,7 +8369,7 @@ type BackupPart struct {
 
 func (x *BackupPart) Reset() {
 	*x = BackupPart{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7979,7 +8381,7 @@ func (x *BackupPart) String() string {
 func (*BackupPart) ProtoMessage() {}
 
 func (x *BackupPart) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[70]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7992,7 +8394,7 @@ func (x *BackupPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupPart.ProtoReflect.Descriptor instead.
 func (*BackupPart) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{70}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *BackupPart) GetData() []byte {
@@ -8027,7 +8429,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8039,7 +8441,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[71]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8052,7 +8454,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{71}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ChangeMembersRequest) GetOp() isChangeMembersRequest_Op {
@@ -8116,7 +8518,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8128,7 +8530,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[72]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8141,7 +8543,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{72}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RemoveMember) GetId() uint64 {
@@ -8170,7 +8572,7 @@ type TransferLead struct {
 
 func (x *TransferLead) Reset() {
 	*x = TransferLead{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8182,7 +8584,7 @@ func (x *TransferLead) String() string {
 func (*TransferLead) ProtoMessage() {}
 
 func (x *TransferLead) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[73]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8195,7 +8597,7 @@ func (x *TransferLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLead.ProtoReflect.Descriptor instead.
 func (*TransferLead) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{73}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *TransferLead) GetFrom() uint64 {
@@ -8221,7 +8623,7 @@ type ChangeMembersAnswer struct {
 
 func (x *ChangeMembersAnswer) Reset() {
 	*x = ChangeMembersAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8233,7 +8635,7 @@ func (x *ChangeMembersAnswer) String() string {
 func (*ChangeMembersAnswer) ProtoMessage() {}
 
 func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[74]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8246,7 +8648,7 @@ func (x *ChangeMembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeMembersAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{74}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ChangeMembersAnswer) GetDone() bool {
@@ -8271,7 +8673,7 @@ type FoundRequest struct {
 
 func (x *FoundRequest) Reset() {
 	*x = FoundRequest{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8283,7 +8685,7 @@ func (x *FoundRequest) String() string {
 func (*FoundRequest) ProtoMessage() {}
 
 func (x *FoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[75]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8296,7 +8698,7 @@ func (x *FoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundRequest.ProtoReflect.Descriptor instead.
 func (*FoundRequest) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{75}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *FoundRequest) GetBy() string {
@@ -8323,7 +8725,7 @@ type FoundAnswer struct {
 
 func (x *FoundAnswer) Reset() {
 	*x = FoundAnswer{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8335,7 +8737,7 @@ func (x *FoundAnswer) String() string {
 func (*FoundAnswer) ProtoMessage() {}
 
 func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[76]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8348,7 +8750,7 @@ func (x *FoundAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundAnswer.ProtoReflect.Descriptor instead.
 func (*FoundAnswer) Descriptor() ([]byte, []int) {
-	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{76}
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *FoundAnswer) GetClusterId() []byte {
@@ -8368,7 +8770,7 @@ type Close_Hold struct {
 
 func (x *Close_Hold) Reset() {
 	*x = Close_Hold{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8380,7 +8782,7 @@ func (x *Close_Hold) String() string {
 func (*Close_Hold) ProtoMessage() {}
 
 func (x *Close_Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[77]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8425,7 +8827,7 @@ type ChangePool_Slot struct {
 
 func (x *ChangePool_Slot) Reset() {
 	*x = ChangePool_Slot{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8437,7 +8839,7 @@ func (x *ChangePool_Slot) String() string {
 func (*ChangePool_Slot) ProtoMessage() {}
 
 func (x *ChangePool_Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[78]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8487,7 +8889,7 @@ type Browse_Ranking struct {
 
 func (x *Browse_Ranking) Reset() {
 	*x = Browse_Ranking{}
-	mi := &file_dlm_v1_dlm_proto_msgTypes[79]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8499,7 +8901,7 @@ func (x *Browse_Ranking) String() string {
 func (*Browse_Ranking) ProtoMessage() {}
 
 func (x *Browse_Ranking) ProtoReflect() protoreflect.Message {
-	mi := &file_dlm_v1_dlm_proto_msgTypes[79]
+	mi := &file_dlm_v1_dlm_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8532,6 +8934,304 @@ func (x *Browse_Ranking) GetLimit() uint64 {
 func (x *Browse_Ranking) GetQueues() uint64 {
 	if x != nil {
 		return x.Queues
+	}
+	return 0
+}
+
+type Fleet_Partition struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// In a named pool.
+	Name  string               `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Token uint64               `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
+	State Fleet_PartitionState `protobuf:"varint,4,opt,name=state,proto3,enum=dlm.v1.Fleet_PartitionState" json:"state,omitempty"`
+	// The stamp of the grant.
+	Granted uint64 `protobuf:"varint,5,opt,name=granted,proto3" json:"granted,omitempty"`
+	// The slot is out of service, so no count includes it.
+	Draining      bool `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fleet_Partition) Reset() {
+	*x = Fleet_Partition{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fleet_Partition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fleet_Partition) ProtoMessage() {}
+
+func (x *Fleet_Partition) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fleet_Partition.ProtoReflect.Descriptor instead.
+func (*Fleet_Partition) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47, 0}
+}
+
+func (x *Fleet_Partition) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Fleet_Partition) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Fleet_Partition) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *Fleet_Partition) GetState() Fleet_PartitionState {
+	if x != nil {
+		return x.State
+	}
+	return Fleet_PARTITION_STATE_UNSPECIFIED
+}
+
+func (x *Fleet_Partition) GetGranted() uint64 {
+	if x != nil {
+		return x.Granted
+	}
+	return 0
+}
+
+func (x *Fleet_Partition) GetDraining() bool {
+	if x != nil {
+		return x.Draining
+	}
+	return false
+}
+
+type Fleet_Worker struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Session uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	Label   string                 `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
+	Who     string                 `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	State   Fleet_WorkerState      `protobuf:"varint,4,opt,name=state,proto3,enum=dlm.v1.Fleet_WorkerState" json:"state,omitempty"`
+	// The stamp at which it joined or began to wait. For a leaving one, that of its oldest grant.
+	Joined uint64 `protobuf:"varint,5,opt,name=joined,proto3" json:"joined,omitempty"`
+	// In ascending order.
+	Partitions []*Fleet_Partition `protobuf:"bytes,6,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// If not 0, the entry stands for this many silent workers whose labels differ only in the process
+	// ID. It has the label without that ID, and the session of the newest.
+	Copies        uint64 `protobuf:"varint,7,opt,name=copies,proto3" json:"copies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fleet_Worker) Reset() {
+	*x = Fleet_Worker{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fleet_Worker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fleet_Worker) ProtoMessage() {}
+
+func (x *Fleet_Worker) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fleet_Worker.ProtoReflect.Descriptor instead.
+func (*Fleet_Worker) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47, 1}
+}
+
+func (x *Fleet_Worker) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *Fleet_Worker) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *Fleet_Worker) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+func (x *Fleet_Worker) GetState() Fleet_WorkerState {
+	if x != nil {
+		return x.State
+	}
+	return Fleet_WORKER_STATE_UNSPECIFIED
+}
+
+func (x *Fleet_Worker) GetJoined() uint64 {
+	if x != nil {
+		return x.Joined
+	}
+	return 0
+}
+
+func (x *Fleet_Worker) GetPartitions() []*Fleet_Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *Fleet_Worker) GetCopies() uint64 {
+	if x != nil {
+		return x.Copies
+	}
+	return 0
+}
+
+type Fleet_Count struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         Fleet_WorkerState      `protobuf:"varint,1,opt,name=state,proto3,enum=dlm.v1.Fleet_WorkerState" json:"state,omitempty"`
+	Workers       uint64                 `protobuf:"varint,2,opt,name=workers,proto3" json:"workers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fleet_Count) Reset() {
+	*x = Fleet_Count{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fleet_Count) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fleet_Count) ProtoMessage() {}
+
+func (x *Fleet_Count) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fleet_Count.ProtoReflect.Descriptor instead.
+func (*Fleet_Count) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47, 2}
+}
+
+func (x *Fleet_Count) GetState() Fleet_WorkerState {
+	if x != nil {
+		return x.State
+	}
+	return Fleet_WORKER_STATE_UNSPECIFIED
+}
+
+func (x *Fleet_Count) GetWorkers() uint64 {
+	if x != nil {
+		return x.Workers
+	}
+	return 0
+}
+
+// CrashLoop describes workers with the same label, apart from the process ID, that have died one
+// after another in the last 10 minutes.
+type Fleet_CrashLoop struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Label  string                 `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
+	Deaths uint64                 `protobuf:"varint,2,opt,name=deaths,proto3" json:"deaths,omitempty"`
+	// The stamp at which the last of them joined.
+	LastJoined    uint64 `protobuf:"varint,3,opt,name=last_joined,json=lastJoined,proto3" json:"last_joined,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fleet_CrashLoop) Reset() {
+	*x = Fleet_CrashLoop{}
+	mi := &file_dlm_v1_dlm_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fleet_CrashLoop) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fleet_CrashLoop) ProtoMessage() {}
+
+func (x *Fleet_CrashLoop) ProtoReflect() protoreflect.Message {
+	mi := &file_dlm_v1_dlm_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fleet_CrashLoop.ProtoReflect.Descriptor instead.
+func (*Fleet_CrashLoop) Descriptor() ([]byte, []int) {
+	return file_dlm_v1_dlm_proto_rawDescGZIP(), []int{47, 3}
+}
+
+func (x *Fleet_CrashLoop) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *Fleet_CrashLoop) GetDeaths() uint64 {
+	if x != nil {
+		return x.Deaths
+	}
+	return 0
+}
+
+func (x *Fleet_CrashLoop) GetLastJoined() uint64 {
+	if x != nil {
+		return x.LastJoined
 	}
 	return 0
 }
@@ -8936,13 +9636,15 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\vEND_REVOKED\x10\a\x12\x17\n" +
 	"\x13END_SESSION_REVOKED\x10\b\x12\x0f\n" +
 	"\vEND_ABORTED\x10\tB\x0e\n" +
-	"\f_exit_status\"\xf7\x02\n" +
+	"\f_exit_status\"\xbc\x03\n" +
 	"\x06Browse\x12)\n" +
 	"\x05locks\x18\x01 \x01(\v2\x11.dlm.v1.ListLocksH\x00R\x05locks\x122\n" +
 	"\bsessions\x18\x02 \x01(\v2\x14.dlm.v1.ListSessionsH\x00R\bsessions\x12/\n" +
 	"\ahistory\x18\x03 \x01(\v2\x13.dlm.v1.ListHistoryH\x00R\ahistory\x12\x1a\n" +
 	"\asession\x18\x04 \x01(\x04H\x00R\asession\x124\n" +
-	"\boverview\x18\x05 \x01(\v2\x16.dlm.v1.Browse.RankingH\x00R\boverview\x12\x18\n" +
+	"\boverview\x18\x05 \x01(\v2\x16.dlm.v1.Browse.RankingH\x00R\boverview\x12+\n" +
+	"\x06fleets\x18\v \x01(\v2\x11.dlm.v1.ListLocksH\x00R\x06fleets\x12\x16\n" +
+	"\x05fleet\x18\f \x01(\tH\x00R\x05fleet\x12\x18\n" +
 	"\aparties\x18\x06 \x01(\x04R\aparties\x12\x18\n" +
 	"\aexplain\x18\n" +
 	" \x01(\bR\aexplain\x1aO\n" +
@@ -8950,7 +9652,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x16\n" +
 	"\x06queues\x18\x03 \x01(\x04R\x06queuesB\x06\n" +
-	"\x04view\"\x88\x05\n" +
+	"\x04view\"\xae\x06\n" +
 	"\fBrowseAnswer\x12\x18\n" +
 	"\apartial\x18\x01 \x01(\bR\apartial\x12\x14\n" +
 	"\x05locks\x18\x02 \x01(\x04R\x05locks\x12'\n" +
@@ -8972,7 +9674,76 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\rblocked_pools\x18\x0e \x01(\x04R\fblockedPools\x12*\n" +
 	"\ablocked\x18\x0f \x03(\v2\x10.dlm.v1.PoolInfoR\ablocked\x12%\n" +
 	"\x0edisabled_slots\x18\x10 \x01(\x04R\rdisabledSlots\x125\n" +
-	"\rwith_disabled\x18\x11 \x03(\v2\x10.dlm.v1.PoolInfoR\fwithDisabled\"\xda\x01\n" +
+	"\rwith_disabled\x18\x11 \x03(\v2\x10.dlm.v1.PoolInfoR\fwithDisabled\x12%\n" +
+	"\x06fleets\x18\x12 \x03(\v2\r.dlm.v1.FleetR\x06fleets\x12\x1f\n" +
+	"\vfleet_count\x18\x13 \x01(\x04R\n" +
+	"fleetCount\x12\x1f\n" +
+	"\vsick_fleets\x18\x14 \x01(\x04R\n" +
+	"sickFleets\x12;\n" +
+	"\x0estopped_fleets\x18\x15 \x03(\v2\x14.dlm.v1.StoppedFleetR\rstoppedFleets\"\x91\f\n" +
+	"\x05Fleet\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04pool\x18\x02 \x01(\bR\x04pool\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x03 \x01(\x04R\n" +
+	"partitions\x12\x18\n" +
+	"\aunowned\x18\x04 \x01(\x04R\aunowned\x12\x1c\n" +
+	"\tunhealthy\x18\x05 \x01(\x04R\tunhealthy\x12\x16\n" +
+	"\x06paused\x18\x06 \x01(\x04R\x06paused\x128\n" +
+	"\rworker_counts\x18\a \x03(\v2\x13.dlm.v1.Fleet.CountR\fworkerCounts\x12\x12\n" +
+	"\x04sick\x18\b \x01(\bR\x04sick\x128\n" +
+	"\vcrash_loops\x18\t \x03(\v2\x17.dlm.v1.Fleet.CrashLoopR\n" +
+	"crashLoops\x12.\n" +
+	"\aworkers\x18\n" +
+	" \x03(\v2\x14.dlm.v1.Fleet.WorkerR\aworkers\x126\n" +
+	"\runowned_slots\x18\v \x03(\v2\x11.dlm.v1.SlotRangeR\funownedSlots\x124\n" +
+	"\fpaused_slots\x18\f \x03(\v2\x11.dlm.v1.SlotRangeR\vpausedSlots\x12\x1c\n" +
+	"\ttruncated\x18\r \x01(\bR\ttruncated\x1a\xb7\x01\n" +
+	"\tPartition\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05token\x18\x03 \x01(\x04R\x05token\x122\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x1c.dlm.v1.Fleet.PartitionStateR\x05state\x12\x18\n" +
+	"\agranted\x18\x05 \x01(\x04R\agranted\x12\x1a\n" +
+	"\bdraining\x18\x06 \x01(\bR\bdraining\x1a\xe4\x01\n" +
+	"\x06Worker\x12\x18\n" +
+	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
+	"\x05label\x18\x02 \x01(\tR\x05label\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\x12/\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x19.dlm.v1.Fleet.WorkerStateR\x05state\x12\x16\n" +
+	"\x06joined\x18\x05 \x01(\x04R\x06joined\x127\n" +
+	"\n" +
+	"partitions\x18\x06 \x03(\v2\x17.dlm.v1.Fleet.PartitionR\n" +
+	"partitions\x12\x16\n" +
+	"\x06copies\x18\a \x01(\x04R\x06copies\x1aR\n" +
+	"\x05Count\x12/\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x19.dlm.v1.Fleet.WorkerStateR\x05state\x12\x18\n" +
+	"\aworkers\x18\x02 \x01(\x04R\aworkers\x1aZ\n" +
+	"\tCrashLoop\x12\x14\n" +
+	"\x05label\x18\x01 \x01(\tR\x05label\x12\x16\n" +
+	"\x06deaths\x18\x02 \x01(\x04R\x06deaths\x12\x1f\n" +
+	"\vlast_joined\x18\x03 \x01(\x04R\n" +
+	"lastJoined\"\xef\x01\n" +
+	"\vWorkerState\x12\x1c\n" +
+	"\x18WORKER_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14WORKER_STATE_WORKING\x10\x01\x12\x1c\n" +
+	"\x18WORKER_STATE_STANDING_BY\x10\x02\x12\x18\n" +
+	"\x14WORKER_STATE_LEAVING\x10\x03\x12\x18\n" +
+	"\x14WORKER_STATE_FAILING\x10\x04\x12\x1f\n" +
+	"\x1bWORKER_STATE_UNWELL_FAILING\x10\x05\x12\x1c\n" +
+	"\x18WORKER_STATE_UNWELL_HUNG\x10\x06\x12\x17\n" +
+	"\x13WORKER_STATE_SILENT\x10\a\"\xe8\x01\n" +
+	"\x0ePartitionState\x12\x1f\n" +
+	"\x1bPARTITION_STATE_UNSPECIFIED\x10\x00\x12\x1b\n" +
+	"\x17PARTITION_STATE_HEALTHY\x10\x01\x12\x1b\n" +
+	"\x17PARTITION_STATE_REVOKED\x10\x02\x12\x18\n" +
+	"\x14PARTITION_STATE_HUNG\x10\x03\x12\x1b\n" +
+	"\x17PARTITION_STATE_FAILING\x10\x04\x12!\n" +
+	"\x1dPARTITION_STATE_WORKER_UNWELL\x10\x05\x12!\n" +
+	"\x1dPARTITION_STATE_WORKER_SILENT\x10\x06\"<\n" +
+	"\fStoppedFleet\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\astopped\x18\x02 \x01(\x04R\astopped\"\xda\x01\n" +
 	"\vSessionLock\x12$\n" +
 	"\x04lock\x18\x01 \x01(\v2\x10.dlm.v1.LockInfoR\x04lock\x12&\n" +
 	"\x06holder\x18\x02 \x01(\v2\x0e.dlm.v1.HolderR\x06holder\x12&\n" +
@@ -9311,8 +10082,8 @@ func file_dlm_v1_dlm_proto_rawDescGZIP() []byte {
 	return file_dlm_v1_dlm_proto_rawDescData
 }
 
-var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
+var file_dlm_v1_dlm_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
+var file_dlm_v1_dlm_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_dlm_v1_dlm_proto_goTypes = []any{
 	(Mode)(0),                    // 0: dlm.v1.Mode
 	(Reason)(0),                  // 1: dlm.v1.Reason
@@ -9321,213 +10092,233 @@ var file_dlm_v1_dlm_proto_goTypes = []any{
 	(ChangePool_Removes)(0),      // 4: dlm.v1.ChangePool.Removes
 	(Notice_Kind)(0),             // 5: dlm.v1.Notice.Kind
 	(EndedHold_End)(0),           // 6: dlm.v1.EndedHold.End
-	(*Request)(nil),              // 7: dlm.v1.Request
-	(*Open)(nil),                 // 8: dlm.v1.Open
-	(*Attach)(nil),               // 9: dlm.v1.Attach
-	(*KeepAlive)(nil),            // 10: dlm.v1.KeepAlive
-	(*Close)(nil),                // 11: dlm.v1.Close
-	(*Ending)(nil),               // 12: dlm.v1.Ending
-	(*Acquire)(nil),              // 13: dlm.v1.Acquire
-	(*Abandon)(nil),              // 14: dlm.v1.Abandon
-	(*Cancel)(nil),               // 15: dlm.v1.Cancel
-	(*Release)(nil),              // 16: dlm.v1.Release
-	(*SetValue)(nil),             // 17: dlm.v1.SetValue
-	(*DisableHeld)(nil),          // 18: dlm.v1.DisableHeld
-	(*ReportExit)(nil),           // 19: dlm.v1.ReportExit
-	(*Renew)(nil),                // 20: dlm.v1.Renew
-	(*Revoke)(nil),               // 21: dlm.v1.Revoke
-	(*RevokeSession)(nil),        // 22: dlm.v1.RevokeSession
-	(*Append)(nil),               // 23: dlm.v1.Append
-	(*Delete)(nil),               // 24: dlm.v1.Delete
-	(*ChangePool)(nil),           // 25: dlm.v1.ChangePool
-	(*SetLimits)(nil),            // 26: dlm.v1.SetLimits
-	(*SetRights)(nil),            // 27: dlm.v1.SetRights
-	(*Rights)(nil),               // 28: dlm.v1.Rights
-	(*Limits)(nil),               // 29: dlm.v1.Limits
-	(*Batch)(nil),                // 30: dlm.v1.Batch
-	(*Members)(nil),              // 31: dlm.v1.Members
-	(*Former)(nil),               // 32: dlm.v1.Former
-	(*Member)(nil),               // 33: dlm.v1.Member
-	(*Answer)(nil),               // 34: dlm.v1.Answer
-	(*SlotRange)(nil),            // 35: dlm.v1.SlotRange
-	(*NamedSlot)(nil),            // 36: dlm.v1.NamedSlot
-	(*Hold)(nil),                 // 37: dlm.v1.Hold
-	(*Loss)(nil),                 // 38: dlm.v1.Loss
-	(*Notice)(nil),               // 39: dlm.v1.Notice
-	(*Read)(nil),                 // 40: dlm.v1.Read
-	(*GetLock)(nil),              // 41: dlm.v1.GetLock
-	(*ListLocks)(nil),            // 42: dlm.v1.ListLocks
-	(*WatchLocks)(nil),           // 43: dlm.v1.WatchLocks
-	(*ListSessions)(nil),         // 44: dlm.v1.ListSessions
-	(*CheckToken)(nil),           // 45: dlm.v1.CheckToken
-	(*ListFiles)(nil),            // 46: dlm.v1.ListFiles
-	(*ReadFile)(nil),             // 47: dlm.v1.ReadFile
-	(*GetStatus)(nil),            // 48: dlm.v1.GetStatus
-	(*ListHolds)(nil),            // 49: dlm.v1.ListHolds
-	(*ListHistory)(nil),          // 50: dlm.v1.ListHistory
-	(*EndedHold)(nil),            // 51: dlm.v1.EndedHold
-	(*Browse)(nil),               // 52: dlm.v1.Browse
-	(*BrowseAnswer)(nil),         // 53: dlm.v1.BrowseAnswer
-	(*SessionLock)(nil),          // 54: dlm.v1.SessionLock
-	(*ListPools)(nil),            // 55: dlm.v1.ListPools
-	(*PoolInfo)(nil),             // 56: dlm.v1.PoolInfo
-	(*Shortage)(nil),             // 57: dlm.v1.Shortage
-	(*DisabledSlot)(nil),         // 58: dlm.v1.DisabledSlot
-	(*SlotReason)(nil),           // 59: dlm.v1.SlotReason
-	(*ListMembers)(nil),          // 60: dlm.v1.ListMembers
-	(*GetRights)(nil),            // 61: dlm.v1.GetRights
-	(*ReadAnswer)(nil),           // 62: dlm.v1.ReadAnswer
-	(*LockInfo)(nil),             // 63: dlm.v1.LockInfo
-	(*Holder)(nil),               // 64: dlm.v1.Holder
-	(*Waiter)(nil),               // 65: dlm.v1.Waiter
-	(*WaitExplanation)(nil),      // 66: dlm.v1.WaitExplanation
-	(*Obstacle)(nil),             // 67: dlm.v1.Obstacle
-	(*SessionInfo)(nil),          // 68: dlm.v1.SessionInfo
-	(*FileInfo)(nil),             // 69: dlm.v1.FileInfo
-	(*MemberInfo)(nil),           // 70: dlm.v1.MemberInfo
-	(*DownloadProgress)(nil),     // 71: dlm.v1.DownloadProgress
-	(*Status)(nil),               // 72: dlm.v1.Status
-	(*ClientFrame)(nil),          // 73: dlm.v1.ClientFrame
-	(*ServerFrame)(nil),          // 74: dlm.v1.ServerFrame
-	(*Hello)(nil),                // 75: dlm.v1.Hello
-	(*BackupRequest)(nil),        // 76: dlm.v1.BackupRequest
-	(*BackupPart)(nil),           // 77: dlm.v1.BackupPart
-	(*ChangeMembersRequest)(nil), // 78: dlm.v1.ChangeMembersRequest
-	(*RemoveMember)(nil),         // 79: dlm.v1.RemoveMember
-	(*TransferLead)(nil),         // 80: dlm.v1.TransferLead
-	(*ChangeMembersAnswer)(nil),  // 81: dlm.v1.ChangeMembersAnswer
-	(*FoundRequest)(nil),         // 82: dlm.v1.FoundRequest
-	(*FoundAnswer)(nil),          // 83: dlm.v1.FoundAnswer
-	(*Close_Hold)(nil),           // 84: dlm.v1.Close.Hold
-	(*ChangePool_Slot)(nil),      // 85: dlm.v1.ChangePool.Slot
-	(*Browse_Ranking)(nil),       // 86: dlm.v1.Browse.Ranking
+	(Fleet_WorkerState)(0),       // 7: dlm.v1.Fleet.WorkerState
+	(Fleet_PartitionState)(0),    // 8: dlm.v1.Fleet.PartitionState
+	(*Request)(nil),              // 9: dlm.v1.Request
+	(*Open)(nil),                 // 10: dlm.v1.Open
+	(*Attach)(nil),               // 11: dlm.v1.Attach
+	(*KeepAlive)(nil),            // 12: dlm.v1.KeepAlive
+	(*Close)(nil),                // 13: dlm.v1.Close
+	(*Ending)(nil),               // 14: dlm.v1.Ending
+	(*Acquire)(nil),              // 15: dlm.v1.Acquire
+	(*Abandon)(nil),              // 16: dlm.v1.Abandon
+	(*Cancel)(nil),               // 17: dlm.v1.Cancel
+	(*Release)(nil),              // 18: dlm.v1.Release
+	(*SetValue)(nil),             // 19: dlm.v1.SetValue
+	(*DisableHeld)(nil),          // 20: dlm.v1.DisableHeld
+	(*ReportExit)(nil),           // 21: dlm.v1.ReportExit
+	(*Renew)(nil),                // 22: dlm.v1.Renew
+	(*Revoke)(nil),               // 23: dlm.v1.Revoke
+	(*RevokeSession)(nil),        // 24: dlm.v1.RevokeSession
+	(*Append)(nil),               // 25: dlm.v1.Append
+	(*Delete)(nil),               // 26: dlm.v1.Delete
+	(*ChangePool)(nil),           // 27: dlm.v1.ChangePool
+	(*SetLimits)(nil),            // 28: dlm.v1.SetLimits
+	(*SetRights)(nil),            // 29: dlm.v1.SetRights
+	(*Rights)(nil),               // 30: dlm.v1.Rights
+	(*Limits)(nil),               // 31: dlm.v1.Limits
+	(*Batch)(nil),                // 32: dlm.v1.Batch
+	(*Members)(nil),              // 33: dlm.v1.Members
+	(*Former)(nil),               // 34: dlm.v1.Former
+	(*Member)(nil),               // 35: dlm.v1.Member
+	(*Answer)(nil),               // 36: dlm.v1.Answer
+	(*SlotRange)(nil),            // 37: dlm.v1.SlotRange
+	(*NamedSlot)(nil),            // 38: dlm.v1.NamedSlot
+	(*Hold)(nil),                 // 39: dlm.v1.Hold
+	(*Loss)(nil),                 // 40: dlm.v1.Loss
+	(*Notice)(nil),               // 41: dlm.v1.Notice
+	(*Read)(nil),                 // 42: dlm.v1.Read
+	(*GetLock)(nil),              // 43: dlm.v1.GetLock
+	(*ListLocks)(nil),            // 44: dlm.v1.ListLocks
+	(*WatchLocks)(nil),           // 45: dlm.v1.WatchLocks
+	(*ListSessions)(nil),         // 46: dlm.v1.ListSessions
+	(*CheckToken)(nil),           // 47: dlm.v1.CheckToken
+	(*ListFiles)(nil),            // 48: dlm.v1.ListFiles
+	(*ReadFile)(nil),             // 49: dlm.v1.ReadFile
+	(*GetStatus)(nil),            // 50: dlm.v1.GetStatus
+	(*ListHolds)(nil),            // 51: dlm.v1.ListHolds
+	(*ListHistory)(nil),          // 52: dlm.v1.ListHistory
+	(*EndedHold)(nil),            // 53: dlm.v1.EndedHold
+	(*Browse)(nil),               // 54: dlm.v1.Browse
+	(*BrowseAnswer)(nil),         // 55: dlm.v1.BrowseAnswer
+	(*Fleet)(nil),                // 56: dlm.v1.Fleet
+	(*StoppedFleet)(nil),         // 57: dlm.v1.StoppedFleet
+	(*SessionLock)(nil),          // 58: dlm.v1.SessionLock
+	(*ListPools)(nil),            // 59: dlm.v1.ListPools
+	(*PoolInfo)(nil),             // 60: dlm.v1.PoolInfo
+	(*Shortage)(nil),             // 61: dlm.v1.Shortage
+	(*DisabledSlot)(nil),         // 62: dlm.v1.DisabledSlot
+	(*SlotReason)(nil),           // 63: dlm.v1.SlotReason
+	(*ListMembers)(nil),          // 64: dlm.v1.ListMembers
+	(*GetRights)(nil),            // 65: dlm.v1.GetRights
+	(*ReadAnswer)(nil),           // 66: dlm.v1.ReadAnswer
+	(*LockInfo)(nil),             // 67: dlm.v1.LockInfo
+	(*Holder)(nil),               // 68: dlm.v1.Holder
+	(*Waiter)(nil),               // 69: dlm.v1.Waiter
+	(*WaitExplanation)(nil),      // 70: dlm.v1.WaitExplanation
+	(*Obstacle)(nil),             // 71: dlm.v1.Obstacle
+	(*SessionInfo)(nil),          // 72: dlm.v1.SessionInfo
+	(*FileInfo)(nil),             // 73: dlm.v1.FileInfo
+	(*MemberInfo)(nil),           // 74: dlm.v1.MemberInfo
+	(*DownloadProgress)(nil),     // 75: dlm.v1.DownloadProgress
+	(*Status)(nil),               // 76: dlm.v1.Status
+	(*ClientFrame)(nil),          // 77: dlm.v1.ClientFrame
+	(*ServerFrame)(nil),          // 78: dlm.v1.ServerFrame
+	(*Hello)(nil),                // 79: dlm.v1.Hello
+	(*BackupRequest)(nil),        // 80: dlm.v1.BackupRequest
+	(*BackupPart)(nil),           // 81: dlm.v1.BackupPart
+	(*ChangeMembersRequest)(nil), // 82: dlm.v1.ChangeMembersRequest
+	(*RemoveMember)(nil),         // 83: dlm.v1.RemoveMember
+	(*TransferLead)(nil),         // 84: dlm.v1.TransferLead
+	(*ChangeMembersAnswer)(nil),  // 85: dlm.v1.ChangeMembersAnswer
+	(*FoundRequest)(nil),         // 86: dlm.v1.FoundRequest
+	(*FoundAnswer)(nil),          // 87: dlm.v1.FoundAnswer
+	(*Close_Hold)(nil),           // 88: dlm.v1.Close.Hold
+	(*ChangePool_Slot)(nil),      // 89: dlm.v1.ChangePool.Slot
+	(*Browse_Ranking)(nil),       // 90: dlm.v1.Browse.Ranking
+	(*Fleet_Partition)(nil),      // 91: dlm.v1.Fleet.Partition
+	(*Fleet_Worker)(nil),         // 92: dlm.v1.Fleet.Worker
+	(*Fleet_Count)(nil),          // 93: dlm.v1.Fleet.Count
+	(*Fleet_CrashLoop)(nil),      // 94: dlm.v1.Fleet.CrashLoop
 }
 var file_dlm_v1_dlm_proto_depIdxs = []int32{
-	8,   // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
-	9,   // 1: dlm.v1.Request.attach:type_name -> dlm.v1.Attach
-	10,  // 2: dlm.v1.Request.keep_alive:type_name -> dlm.v1.KeepAlive
-	11,  // 3: dlm.v1.Request.close:type_name -> dlm.v1.Close
-	13,  // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
-	15,  // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
-	16,  // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
-	20,  // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
-	21,  // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
-	22,  // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
-	23,  // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
-	24,  // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
-	26,  // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
-	14,  // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
-	17,  // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
-	27,  // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
-	19,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
-	25,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
-	18,  // 18: dlm.v1.Request.disable_held:type_name -> dlm.v1.DisableHeld
-	12,  // 19: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
-	84,  // 20: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
+	10,  // 0: dlm.v1.Request.open:type_name -> dlm.v1.Open
+	11,  // 1: dlm.v1.Request.attach:type_name -> dlm.v1.Attach
+	12,  // 2: dlm.v1.Request.keep_alive:type_name -> dlm.v1.KeepAlive
+	13,  // 3: dlm.v1.Request.close:type_name -> dlm.v1.Close
+	15,  // 4: dlm.v1.Request.acquire:type_name -> dlm.v1.Acquire
+	17,  // 5: dlm.v1.Request.cancel:type_name -> dlm.v1.Cancel
+	18,  // 6: dlm.v1.Request.release:type_name -> dlm.v1.Release
+	22,  // 7: dlm.v1.Request.renew:type_name -> dlm.v1.Renew
+	23,  // 8: dlm.v1.Request.revoke:type_name -> dlm.v1.Revoke
+	24,  // 9: dlm.v1.Request.revoke_session:type_name -> dlm.v1.RevokeSession
+	25,  // 10: dlm.v1.Request.append:type_name -> dlm.v1.Append
+	26,  // 11: dlm.v1.Request.delete:type_name -> dlm.v1.Delete
+	28,  // 12: dlm.v1.Request.set_limits:type_name -> dlm.v1.SetLimits
+	16,  // 13: dlm.v1.Request.abandon:type_name -> dlm.v1.Abandon
+	19,  // 14: dlm.v1.Request.set_value:type_name -> dlm.v1.SetValue
+	29,  // 15: dlm.v1.Request.set_rights:type_name -> dlm.v1.SetRights
+	21,  // 16: dlm.v1.Request.report_exit:type_name -> dlm.v1.ReportExit
+	27,  // 17: dlm.v1.Request.change_pool:type_name -> dlm.v1.ChangePool
+	20,  // 18: dlm.v1.Request.disable_held:type_name -> dlm.v1.DisableHeld
+	14,  // 19: dlm.v1.Close.ending:type_name -> dlm.v1.Ending
+	88,  // 20: dlm.v1.Close.holds:type_name -> dlm.v1.Close.Hold
 	2,   // 21: dlm.v1.Ending.kind:type_name -> dlm.v1.Ending.Kind
 	0,   // 22: dlm.v1.Acquire.mode:type_name -> dlm.v1.Mode
-	12,  // 23: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
+	14,  // 23: dlm.v1.Release.ending:type_name -> dlm.v1.Ending
 	3,   // 24: dlm.v1.ChangePool.kind:type_name -> dlm.v1.ChangePool.Kind
 	4,   // 25: dlm.v1.ChangePool.removes:type_name -> dlm.v1.ChangePool.Removes
-	85,  // 26: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
-	29,  // 27: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
-	28,  // 28: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
-	7,   // 29: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
-	31,  // 30: dlm.v1.Batch.members:type_name -> dlm.v1.Members
-	33,  // 31: dlm.v1.Members.members:type_name -> dlm.v1.Member
-	32,  // 32: dlm.v1.Members.former:type_name -> dlm.v1.Former
-	33,  // 33: dlm.v1.Former.members:type_name -> dlm.v1.Member
+	89,  // 26: dlm.v1.ChangePool.inventory:type_name -> dlm.v1.ChangePool.Slot
+	31,  // 27: dlm.v1.SetLimits.limits:type_name -> dlm.v1.Limits
+	30,  // 28: dlm.v1.SetRights.rights:type_name -> dlm.v1.Rights
+	9,   // 29: dlm.v1.Batch.requests:type_name -> dlm.v1.Request
+	33,  // 30: dlm.v1.Batch.members:type_name -> dlm.v1.Members
+	35,  // 31: dlm.v1.Members.members:type_name -> dlm.v1.Member
+	34,  // 32: dlm.v1.Members.former:type_name -> dlm.v1.Former
+	35,  // 33: dlm.v1.Former.members:type_name -> dlm.v1.Member
 	1,   // 34: dlm.v1.Answer.reason:type_name -> dlm.v1.Reason
 	1,   // 35: dlm.v1.Answer.cancelled:type_name -> dlm.v1.Reason
-	37,  // 36: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
-	38,  // 37: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
-	35,  // 38: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
-	36,  // 39: dlm.v1.SlotRange.named:type_name -> dlm.v1.NamedSlot
+	39,  // 36: dlm.v1.Answer.holds:type_name -> dlm.v1.Hold
+	40,  // 37: dlm.v1.Answer.losses:type_name -> dlm.v1.Loss
+	37,  // 38: dlm.v1.Answer.slots:type_name -> dlm.v1.SlotRange
+	38,  // 39: dlm.v1.SlotRange.named:type_name -> dlm.v1.NamedSlot
 	0,   // 40: dlm.v1.Hold.mode:type_name -> dlm.v1.Mode
-	35,  // 41: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
+	37,  // 41: dlm.v1.Hold.slots:type_name -> dlm.v1.SlotRange
 	1,   // 42: dlm.v1.Loss.reason:type_name -> dlm.v1.Reason
 	5,   // 43: dlm.v1.Notice.kind:type_name -> dlm.v1.Notice.Kind
 	1,   // 44: dlm.v1.Notice.reason:type_name -> dlm.v1.Reason
-	41,  // 45: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
-	42,  // 46: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
-	44,  // 47: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
-	45,  // 48: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
-	46,  // 49: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
-	47,  // 50: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
-	48,  // 51: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
-	49,  // 52: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
-	60,  // 53: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
-	43,  // 54: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
-	61,  // 55: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
-	50,  // 56: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
-	55,  // 57: dlm.v1.Read.list_pools:type_name -> dlm.v1.ListPools
-	52,  // 58: dlm.v1.Read.browse:type_name -> dlm.v1.Browse
-	64,  // 59: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
-	65,  // 60: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
-	37,  // 61: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
+	43,  // 45: dlm.v1.Read.get_lock:type_name -> dlm.v1.GetLock
+	44,  // 46: dlm.v1.Read.list_locks:type_name -> dlm.v1.ListLocks
+	46,  // 47: dlm.v1.Read.list_sessions:type_name -> dlm.v1.ListSessions
+	47,  // 48: dlm.v1.Read.check_token:type_name -> dlm.v1.CheckToken
+	48,  // 49: dlm.v1.Read.list_files:type_name -> dlm.v1.ListFiles
+	49,  // 50: dlm.v1.Read.read_file:type_name -> dlm.v1.ReadFile
+	50,  // 51: dlm.v1.Read.get_status:type_name -> dlm.v1.GetStatus
+	51,  // 52: dlm.v1.Read.list_holds:type_name -> dlm.v1.ListHolds
+	64,  // 53: dlm.v1.Read.list_members:type_name -> dlm.v1.ListMembers
+	45,  // 54: dlm.v1.Read.watch_locks:type_name -> dlm.v1.WatchLocks
+	65,  // 55: dlm.v1.Read.get_rights:type_name -> dlm.v1.GetRights
+	52,  // 56: dlm.v1.Read.list_history:type_name -> dlm.v1.ListHistory
+	59,  // 57: dlm.v1.Read.list_pools:type_name -> dlm.v1.ListPools
+	54,  // 58: dlm.v1.Read.browse:type_name -> dlm.v1.Browse
+	68,  // 59: dlm.v1.GetLock.after_holder:type_name -> dlm.v1.Holder
+	69,  // 60: dlm.v1.GetLock.after_waiter:type_name -> dlm.v1.Waiter
+	39,  // 61: dlm.v1.ListHolds.after:type_name -> dlm.v1.Hold
 	0,   // 62: dlm.v1.EndedHold.mode:type_name -> dlm.v1.Mode
 	6,   // 63: dlm.v1.EndedHold.end:type_name -> dlm.v1.EndedHold.End
-	35,  // 64: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
-	42,  // 65: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
-	44,  // 66: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
-	50,  // 67: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
-	86,  // 68: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
-	54,  // 69: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
-	63,  // 70: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
-	54,  // 71: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
-	56,  // 72: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
-	56,  // 73: dlm.v1.BrowseAnswer.with_disabled:type_name -> dlm.v1.PoolInfo
-	63,  // 74: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
-	64,  // 75: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
-	65,  // 76: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
-	66,  // 77: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
-	35,  // 78: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
-	58,  // 79: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
-	35,  // 80: dlm.v1.PoolInfo.vacant:type_name -> dlm.v1.SlotRange
-	35,  // 81: dlm.v1.PoolInfo.inventory:type_name -> dlm.v1.SlotRange
-	57,  // 82: dlm.v1.PoolInfo.shortages:type_name -> dlm.v1.Shortage
-	59,  // 83: dlm.v1.DisabledSlot.reasons:type_name -> dlm.v1.SlotReason
-	1,   // 84: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
-	63,  // 85: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
-	63,  // 86: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
-	68,  // 87: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
-	69,  // 88: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
-	72,  // 89: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
-	37,  // 90: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
-	70,  // 91: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
-	28,  // 92: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
-	38,  // 93: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
-	51,  // 94: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
-	56,  // 95: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
-	53,  // 96: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
-	64,  // 97: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
-	65,  // 98: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
-	56,  // 99: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
-	66,  // 100: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
-	0,   // 101: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
-	35,  // 102: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
-	0,   // 103: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
-	67,  // 104: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
-	65,  // 105: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
-	64,  // 106: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
-	57,  // 107: dlm.v1.Obstacle.shortage:type_name -> dlm.v1.Shortage
-	33,  // 108: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
-	71,  // 109: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
-	29,  // 110: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
-	7,   // 111: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
-	40,  // 112: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
-	75,  // 113: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
-	34,  // 114: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
-	62,  // 115: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
-	39,  // 116: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
-	79,  // 117: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
-	80,  // 118: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
-	12,  // 119: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
-	120, // [120:120] is the sub-list for method output_type
-	120, // [120:120] is the sub-list for method input_type
-	120, // [120:120] is the sub-list for extension type_name
-	120, // [120:120] is the sub-list for extension extendee
-	0,   // [0:120] is the sub-list for field type_name
+	37,  // 64: dlm.v1.EndedHold.slots:type_name -> dlm.v1.SlotRange
+	44,  // 65: dlm.v1.Browse.locks:type_name -> dlm.v1.ListLocks
+	46,  // 66: dlm.v1.Browse.sessions:type_name -> dlm.v1.ListSessions
+	52,  // 67: dlm.v1.Browse.history:type_name -> dlm.v1.ListHistory
+	90,  // 68: dlm.v1.Browse.overview:type_name -> dlm.v1.Browse.Ranking
+	44,  // 69: dlm.v1.Browse.fleets:type_name -> dlm.v1.ListLocks
+	58,  // 70: dlm.v1.BrowseAnswer.session_locks:type_name -> dlm.v1.SessionLock
+	67,  // 71: dlm.v1.BrowseAnswer.longest_queues:type_name -> dlm.v1.LockInfo
+	58,  // 72: dlm.v1.BrowseAnswer.stuck:type_name -> dlm.v1.SessionLock
+	60,  // 73: dlm.v1.BrowseAnswer.blocked:type_name -> dlm.v1.PoolInfo
+	60,  // 74: dlm.v1.BrowseAnswer.with_disabled:type_name -> dlm.v1.PoolInfo
+	56,  // 75: dlm.v1.BrowseAnswer.fleets:type_name -> dlm.v1.Fleet
+	57,  // 76: dlm.v1.BrowseAnswer.stopped_fleets:type_name -> dlm.v1.StoppedFleet
+	93,  // 77: dlm.v1.Fleet.worker_counts:type_name -> dlm.v1.Fleet.Count
+	94,  // 78: dlm.v1.Fleet.crash_loops:type_name -> dlm.v1.Fleet.CrashLoop
+	92,  // 79: dlm.v1.Fleet.workers:type_name -> dlm.v1.Fleet.Worker
+	37,  // 80: dlm.v1.Fleet.unowned_slots:type_name -> dlm.v1.SlotRange
+	37,  // 81: dlm.v1.Fleet.paused_slots:type_name -> dlm.v1.SlotRange
+	67,  // 82: dlm.v1.SessionLock.lock:type_name -> dlm.v1.LockInfo
+	68,  // 83: dlm.v1.SessionLock.holder:type_name -> dlm.v1.Holder
+	69,  // 84: dlm.v1.SessionLock.waiter:type_name -> dlm.v1.Waiter
+	70,  // 85: dlm.v1.SessionLock.explanation:type_name -> dlm.v1.WaitExplanation
+	37,  // 86: dlm.v1.PoolInfo.held:type_name -> dlm.v1.SlotRange
+	62,  // 87: dlm.v1.PoolInfo.disabled:type_name -> dlm.v1.DisabledSlot
+	37,  // 88: dlm.v1.PoolInfo.vacant:type_name -> dlm.v1.SlotRange
+	37,  // 89: dlm.v1.PoolInfo.inventory:type_name -> dlm.v1.SlotRange
+	61,  // 90: dlm.v1.PoolInfo.shortages:type_name -> dlm.v1.Shortage
+	63,  // 91: dlm.v1.DisabledSlot.reasons:type_name -> dlm.v1.SlotReason
+	1,   // 92: dlm.v1.ReadAnswer.reason:type_name -> dlm.v1.Reason
+	67,  // 93: dlm.v1.ReadAnswer.lock:type_name -> dlm.v1.LockInfo
+	67,  // 94: dlm.v1.ReadAnswer.locks:type_name -> dlm.v1.LockInfo
+	72,  // 95: dlm.v1.ReadAnswer.sessions:type_name -> dlm.v1.SessionInfo
+	73,  // 96: dlm.v1.ReadAnswer.files:type_name -> dlm.v1.FileInfo
+	76,  // 97: dlm.v1.ReadAnswer.status:type_name -> dlm.v1.Status
+	39,  // 98: dlm.v1.ReadAnswer.holds:type_name -> dlm.v1.Hold
+	74,  // 99: dlm.v1.ReadAnswer.members:type_name -> dlm.v1.MemberInfo
+	30,  // 100: dlm.v1.ReadAnswer.rights:type_name -> dlm.v1.Rights
+	40,  // 101: dlm.v1.ReadAnswer.losses:type_name -> dlm.v1.Loss
+	53,  // 102: dlm.v1.ReadAnswer.history:type_name -> dlm.v1.EndedHold
+	60,  // 103: dlm.v1.ReadAnswer.pools:type_name -> dlm.v1.PoolInfo
+	55,  // 104: dlm.v1.ReadAnswer.browse:type_name -> dlm.v1.BrowseAnswer
+	68,  // 105: dlm.v1.LockInfo.holders:type_name -> dlm.v1.Holder
+	69,  // 106: dlm.v1.LockInfo.waiters:type_name -> dlm.v1.Waiter
+	60,  // 107: dlm.v1.LockInfo.pool:type_name -> dlm.v1.PoolInfo
+	70,  // 108: dlm.v1.LockInfo.explanations:type_name -> dlm.v1.WaitExplanation
+	0,   // 109: dlm.v1.Holder.mode:type_name -> dlm.v1.Mode
+	37,  // 110: dlm.v1.Holder.slots:type_name -> dlm.v1.SlotRange
+	0,   // 111: dlm.v1.Waiter.mode:type_name -> dlm.v1.Mode
+	71,  // 112: dlm.v1.WaitExplanation.obstacles:type_name -> dlm.v1.Obstacle
+	69,  // 113: dlm.v1.Obstacle.behind:type_name -> dlm.v1.Waiter
+	68,  // 114: dlm.v1.Obstacle.holders:type_name -> dlm.v1.Holder
+	61,  // 115: dlm.v1.Obstacle.shortage:type_name -> dlm.v1.Shortage
+	35,  // 116: dlm.v1.MemberInfo.member:type_name -> dlm.v1.Member
+	75,  // 117: dlm.v1.MemberInfo.download:type_name -> dlm.v1.DownloadProgress
+	31,  // 118: dlm.v1.Status.limits:type_name -> dlm.v1.Limits
+	9,   // 119: dlm.v1.ClientFrame.requests:type_name -> dlm.v1.Request
+	42,  // 120: dlm.v1.ClientFrame.reads:type_name -> dlm.v1.Read
+	79,  // 121: dlm.v1.ServerFrame.hello:type_name -> dlm.v1.Hello
+	36,  // 122: dlm.v1.ServerFrame.answers:type_name -> dlm.v1.Answer
+	66,  // 123: dlm.v1.ServerFrame.reads:type_name -> dlm.v1.ReadAnswer
+	41,  // 124: dlm.v1.ServerFrame.notices:type_name -> dlm.v1.Notice
+	83,  // 125: dlm.v1.ChangeMembersRequest.remove:type_name -> dlm.v1.RemoveMember
+	84,  // 126: dlm.v1.ChangeMembersRequest.transfer:type_name -> dlm.v1.TransferLead
+	14,  // 127: dlm.v1.Close.Hold.ending:type_name -> dlm.v1.Ending
+	8,   // 128: dlm.v1.Fleet.Partition.state:type_name -> dlm.v1.Fleet.PartitionState
+	7,   // 129: dlm.v1.Fleet.Worker.state:type_name -> dlm.v1.Fleet.WorkerState
+	91,  // 130: dlm.v1.Fleet.Worker.partitions:type_name -> dlm.v1.Fleet.Partition
+	7,   // 131: dlm.v1.Fleet.Count.state:type_name -> dlm.v1.Fleet.WorkerState
+	132, // [132:132] is the sub-list for method output_type
+	132, // [132:132] is the sub-list for method input_type
+	132, // [132:132] is the sub-list for extension type_name
+	132, // [132:132] is the sub-list for extension extendee
+	0,   // [0:132] is the sub-list for field type_name
 }
 
 func init() { file_dlm_v1_dlm_proto_init() }
@@ -9581,21 +10372,23 @@ func file_dlm_v1_dlm_proto_init() {
 		(*Browse_History)(nil),
 		(*Browse_Session)(nil),
 		(*Browse_Overview)(nil),
+		(*Browse_Fleets)(nil),
+		(*Browse_Fleet)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[57].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[63].OneofWrappers = []any{}
-	file_dlm_v1_dlm_proto_msgTypes[71].OneofWrappers = []any{
+	file_dlm_v1_dlm_proto_msgTypes[59].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[65].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[73].OneofWrappers = []any{
 		(*ChangeMembersRequest_Remove)(nil),
 		(*ChangeMembersRequest_Transfer)(nil),
 	}
-	file_dlm_v1_dlm_proto_msgTypes[78].OneofWrappers = []any{}
+	file_dlm_v1_dlm_proto_msgTypes[80].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dlm_v1_dlm_proto_rawDesc), len(file_dlm_v1_dlm_proto_rawDesc)),
-			NumEnums:      7,
-			NumMessages:   80,
+			NumEnums:      9,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

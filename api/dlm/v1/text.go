@@ -78,10 +78,10 @@ func BadReadText(r *Read) string {
 	case *Read_ListPools:
 		return FirstBad("prefix", o.ListPools.GetPrefix(), "after", o.ListPools.GetAfter(), "pool", o.ListPools.GetPool())
 	case *Read_Browse:
-		locks, history := o.Browse.GetLocks(), o.Browse.GetHistory()
+		locks, history, fleets := o.Browse.GetLocks(), o.Browse.GetHistory(), o.Browse.GetFleets()
 		return FirstBad("prefix", locks.GetPrefix(), "after", locks.GetAfter(),
 			"prefix", history.GetPrefix(), "lock", history.GetLock(), "prefix", o.Browse.GetOverview().GetPrefix(),
-			"find", history.GetFind())
+			"find", history.GetFind(), "prefix", fleets.GetPrefix(), "after", fleets.GetAfter(), "fleet", o.Browse.GetFleet())
 	case *Read_CheckToken:
 		return FirstBad("lock", o.CheckToken.GetLock())
 	case *Read_ListFiles:
