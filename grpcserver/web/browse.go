@@ -49,6 +49,8 @@ type overviewOut struct {
 	Blocked   []*poolInfo    `json:"blocked_pools" doc:"Named pools with shortages, and other pools with a free slot whose next waiter needs more slots than are in service, in order of name."`
 	Disabled  []*poolInfo    `json:"pools_with_disabled" doc:"Pools that have disabled slots, in order of name."`
 	Losses    []agedLoss     `json:"losses" doc:"The latest losses, newest first."`
+	Fleets    []fleetInfo    `json:"fleets" doc:"Fleets without their workers, the sick ones first. Their locks and pools count as neither contended, full nor disabled."`
+	Stopped   []stoppedFleet `json:"stopped_fleets" doc:"Fleets with a fixed number of partitions that have lost their last worker in the last hour, latest first."`
 	partialOut
 
 	Deadlock *deadlockSearch `json:"deadlock,omitempty" doc:"The search, if requested. It is up to 3 s old. A busy server sends one of up to 15 s, or none."`
@@ -79,6 +81,8 @@ type readableCounts struct {
 	Blocked   uint64 `json:"blocked_pools" doc:"Blocked pools."`
 	Stuck     uint64 `json:"stuck" doc:"Stuck holds."`
 	Disabled  uint64 `json:"disabled_slots" doc:"Disabled slots of those pools, including the ones that still have a holder."`
+	Fleets    uint64 `json:"fleets" doc:"Fleets."`
+	Sick      uint64 `json:"sick_fleets" doc:"Sick fleets."`
 }
 
 func (h *Handler) overview(c *call, in *overviewIn) (*overviewOut, error) {
@@ -119,11 +123,12 @@ func overviewOf(a *dlmv1.ReadAnswer) *overviewOut {
 		Counts: readableCounts{
 			Locks: b.GetLocks(), Contended: b.GetContendedLocks(), Waiters: b.GetWaiters(),
 			Pools: b.GetPools(), FullPools: b.GetFullPools(), Blocked: b.GetBlockedPools(), Stuck: b.GetStuckHolds(),
-			Disabled: b.GetDisabledSlots(),
+			Disabled: b.GetDisabledSlots(), Fleets: b.GetFleetCount(), Sick: b.GetSickFleets(),
 		},
 		Contended: []lockInfo{}, FullPools: poolPage(a.GetPools()), Losses: []agedLoss{},
 		Queues: []lockInfo{}, Stuck: []stuckHold{}, Blocked: poolPage(b.GetBlocked()),
-		Disabled:   poolPage(b.GetWithDisabled()),
+		Disabled: poolPage(b.GetWithDisabled()),
+		Fleets:   fleetsOf(a), Stopped: stoppedFleetsOf(a),
 		partialOut: partialOut{b.GetPartial()},
 	}
 	for _, l := range a.GetLocks() {

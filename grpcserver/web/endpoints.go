@@ -59,6 +59,8 @@ func init() { // avoids an initialization cycle: /openapi.json describes the end
 		at("removePool", post, "/v1/pools/{pool}/remove", "Remove a pool that is not in use", (*Handler).removePool),
 		at("getPool", get, "/v1/pools/{pool}", "Get a pool's size, use, disabled slots and inventory", (*Handler).pool),
 		at("listPools", get, "/v1/pools", "List pools", (*Handler).pools),
+		at("getFleet", get, "/v1/fleets/{fleet}", "Get a fleet's workers and partitions, and their health", (*Handler).fleet),
+		at("listFleets", get, "/v1/fleets", "List fleets", (*Handler).fleets),
 		at("openSession", post, "/v1/sessions", "Open a session that can hold several locks", (*Handler).openSession),
 		at("renewSession", post, "/v1/sessions/renew", "Renew a session and all of its locks", (*Handler).renewSession),
 		at("listHolds", post, "/v1/sessions/holds", "List your session's holds with their hold limits", (*Handler).holds),

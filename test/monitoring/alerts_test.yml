@@ -337,6 +337,79 @@ tests:
         eval_time: 31m
         exp_samples: []
 
+  - name: partitions stay without a healthy owner
+    interval: 15s
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x400}
+      # A rolling restart, whose moves every third scrape sees.
+      - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="restart", instance="1", fleet="orders"}', values: 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 0x40}
+      - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="restart", instance="1", fleet="orders"}', values: 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 0x40}
+      # One crash. The dead worker is silent, and then its partitions move.
+      - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="crash", instance="1", fleet="orders"}', values: 0x3 8x2 0x80}
+      - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="crash", instance="1", fleet="orders"}', values: 0x5 8 0x80}
+      # A crash loop, whose dead copies every fifth scrape sees.
+      - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="loop", instance="1", fleet="orders"}', values: 8 0x3 8 0x3 8 0x3 8 0x3 8 0x3 8 0x3 8 0x3 8 0x3 0x40}
+      - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="loop", instance="1", fleet="orders"}', values: 0x80}
+      # One partition is unowned through an election.
+      - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="unowned", instance="1", fleet="orders"}', values: 1x11 stale}
+      - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="unowned", instance="1", fleet="orders"}', values: 1x11 stale}
+      - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="unowned", instance="2", fleet="orders"}', values: _x15 1x25 0x40}
+      - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="unowned", instance="2", fleet="orders"}', values: _x15 1x25 0x40}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="LockFleetIsUnhealthy", job="dlm", namespace="loop"}', value: 1}
+          - {labels: '{alertname="LockFleetIsUnhealthy", job="dlm", namespace="unowned"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="LockFleetIsUnhealthy", job="dlm", namespace="loop"}', value: 1}
+          - {labels: '{alertname="LockFleetIsUnhealthy", job="dlm", namespace="unowned"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 13m
+        exp_samples: []
+
+  - name: a fleet loses all its workers
+    interval: 15s
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x400}
+      - {series: 'dlm_fleet_partitions{job="dlm", namespace="gone", instance="1", fleet="orders"}', values: 64x19 stale}
+      - {series: 'dlm_fleets_omitted{job="dlm", namespace="gone", instance="1"}', values: 0x400}
+      # The cluster has no leader for five minutes.
+      - {series: 'dlm_fleet_partitions{job="dlm", namespace="failover", instance="1", fleet="orders"}', values: 64x19 stale}
+      - {series: 'dlm_fleets_omitted{job="dlm", namespace="failover", instance="1"}', values: 0x19 stale}
+      - {series: 'dlm_fleet_partitions{job="dlm", namespace="failover", instance="2", fleet="orders"}', values: _x40 64x360}
+      - {series: 'dlm_fleets_omitted{job="dlm", namespace="failover", instance="2"}', values: _x40 0x360}
+      # Its pool is removed.
+      - {series: 'dlm_fleet_partitions{job="dlm", namespace="pool", instance="1", fleet="orders", pool="orders/partitions"}', values: 64x19 stale}
+      - {series: 'dlm_fleets_omitted{job="dlm", namespace="pool", instance="1"}', values: 0x400}
+      # Other fleets push it out of the metrics.
+      - {series: 'dlm_fleet_partitions{job="dlm", namespace="many", instance="1", fleet="orders"}', values: 64x19 stale}
+      - {series: 'dlm_fleets_omitted{job="dlm", namespace="many", instance="1"}', values: 0x19 1x380}
+    promql_expr_test:
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples: []
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="LockFleetHasNoWorkers", job="dlm", namespace="gone"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="LockFleetHasNoWorkers", job="dlm", namespace="gone"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 64m
+        exp_samples:
+          - {labels: '{alertname="LockFleetHasNoWorkers", job="dlm", namespace="gone"}', value: 1}
+      - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
+        eval_time: 66m
+        exp_samples: []
+
   - name: neither a refused token nor a stall is overload
     interval: 1m
     input_series:

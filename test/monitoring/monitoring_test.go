@@ -175,6 +175,7 @@ func scrapedServer(t *testing.T) (prometheus string, work func()) {
 	}
 	run("dlm rights token ci --expires 90d --file ci.token")
 	run("dlm pools set gpus --size 2; dlm backup first.backup")
+	run("dlm acquire orders/members --permits 2 --value seen=0 --ttl 10m")
 	return prometheus, func() {
 		run("job='dlm lock a --connect-timeout 1m -- sleep 0.3'; $job & $job; wait")
 	}

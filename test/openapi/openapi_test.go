@@ -169,6 +169,12 @@ func TestOpenAPI(t *testing.T) {
 	d.call(200, "enableSlot", "ml/gpus", object{"slot": 1})
 	d.call(200, "acquireLock", "ml/gpus", object{"mode": "shared", "pool": true, "ttl": 3600})
 	d.call(200, "listPools", "?prefix=ml/", nil)
+	worker := object{"mode": "shared", "permits": 4, "value": "seen=0", "session": holder["session"]}
+	d.call(200, "acquireLock", "orders/members", worker)
+	d.call(200, "acquireLock", "orders/partitions", worker)
+	d.call(200, "getFleet", "orders", nil)
+	d.call(404, "getFleet", "missing", nil)
+	d.call(200, "listFleets", "", nil)
 	d.call(200, "getOverview", "", nil)
 	d.call(200, "getOverview", "?deadlock=true", nil)
 	d.call(200, "getSession", "1", nil)

@@ -40,7 +40,7 @@ func New(c Config) *Server {
 		byPrefix: newPrefixMetrics(p),
 		stuck:    newStuckMetrics(p, c.WithNode),
 	}
-	s.Collector = Collectors{s.totals, s.byPrefix.collectors(), s.stuck, poolMetrics{c.WithNode}}
+	s.Collector = Collectors{s.totals, s.byPrefix.collectors(), s.stuck, poolMetrics{c.WithNode}, fleetMetrics{c.WithNode}}
 	return s
 }
 
