@@ -59,6 +59,9 @@ func run(ctx context.Context, bin string) error {
 		return err
 	}
 	defer c.Close()
+	if err := startFleet(ctx, cluster.Addresses); err != nil {
+		return err
+	}
 	if err := startJobs(ctx, c); err != nil {
 		return err
 	}

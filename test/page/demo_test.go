@@ -41,7 +41,7 @@ func TestDemo(t *testing.T) {
 	b.sees("#attention", "Longest waits", "deploy/web", "Full pools", "ml/gpus", "Recent losses", "reports/daily")
 	for _, view := range []string{
 		"overview", "pools", "pool/ml/gpus", "waits", "sessions", "history", "losses", "members",
-		"locks?group=1", "lock/deploy/web",
+		"fleet/orders", "locks?group=1", "lock/deploy/web",
 	} {
 		b.visit(view)
 		b.expect(`document.querySelector("#cluster").innerText.match(location.host + "\\s+cluster [0-9a-f]{32}$")`)

@@ -20,8 +20,9 @@ export function drawHeader(view, overview) {
   update("caller", caller && el("bdi", { title: `Signed in as ${caller}` }, caller));
 
   /** @type {Record<string, number | undefined>} */
-  const totals = { waits: counts?.contended, locks: counts?.locks, pools: counts?.pools };
-  const tabs = [...lists].map(([name, { title }]) => {
+  const totals = { waits: counts?.contended, locks: counts?.locks, pools: counts?.pools, fleets: counts?.fleets };
+  const offered = [...lists].filter(([name]) => name !== "fleets" || name === view || counts?.fleets);
+  const tabs = offered.map(([name, { title }]) => {
     const total = totals[name] ? badge(totals[name].toLocaleString()) : "";
     return el("a", { href: `#${name}`, "aria-current": name === view && "page" }, title, total);
   });

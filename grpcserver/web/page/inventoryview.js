@@ -10,7 +10,7 @@ import { plain } from "./links.js";
 import { disableNamed, enableNamed } from "./namedactions.js";
 import { missOfSelector, missOfText } from "./nearmiss.js";
 import { revokeRowButton } from "./revoke.js";
-import { filterPool, historyAddress } from "./route.js";
+import { filterDetail, historyAddress } from "./route.js";
 import { keepsSeveralReasons } from "./service.js";
 import { attributeColumns, layoutOf, nameColumn, stateColumn, timeColumns, useColumn } from "./slotcolumns.js";
 import { slotMeter, slotStates } from "./slots.js";
@@ -35,7 +35,7 @@ const firstRows = 250;
 
 /** @type {(view: PoolView, changes: Record<string, string>) => void} */
 function setFilter({ lock }, changes) {
-  filterPool(lock.lock, changes);
+  filterDetail("pool", lock.lock, changes);
   const card = document.querySelector(".inventory");
   const sheet = card?.closest("#sheet");
   if (card && sheet && card.getBoundingClientRect().top < sheet.getBoundingClientRect().top) card.scrollIntoView();
@@ -190,7 +190,7 @@ function slotTable(view) {
   const heads = columns.map((column) => columnHead(column, sort, rows[0], (next) => setFilter(view, { sort: next })));
   const lines = rows.map((row) => el("tr", { "data-key": row.name }, cells(columns, row)));
   const rest = selection.shown.length - rows.length;
-  const onclick = () => filterPool(view.lock.lock, { all: "1" });
+  const onclick = () => filterDetail("pool", view.lock.lock, { all: "1" });
   return [
     el(
       `table.slot-table.${layoutOf(selection.all, innerWidth)}`,

@@ -2,6 +2,7 @@
 
 import { asFailure, Failure, get } from "./api.js";
 import { el } from "./dom.js";
+import { fleetLink, healthOf, workerBadges } from "./fleets.js";
 import { duration } from "./format.js";
 import { foundPoolLink, foundSlots } from "./foundslots.js";
 import { byName, downloadOf, memberName, problemOf, roleOf, silenceOf } from "./health.js";
@@ -149,6 +150,25 @@ const pools = {
   ],
 };
 
+/** @type {List<Fleet>} */
+const fleets = {
+  title: "Fleets",
+  hint: "Search fleets by the start of a name",
+  empty: "No fleets are running.",
+  async load({ find, limit }) {
+    const page = await get("fleets", { prefix: find, limit });
+    return { items: page.fleets, more: Boolean(page.next) };
+  },
+  key: (f) => f.fleet,
+  name: (f) => f.fleet,
+  warn: (f) => Boolean(f.sick),
+  columns: [
+    { title: "Fleet", show: (f) => fleetLink(f.fleet), order: (f) => f.fleet },
+    { title: "Health", show: healthOf, order: (f) => f.unhealthy },
+    { title: "Workers", show: workerBadges },
+  ],
+};
+
 /** @type {List<Session>} */
 const sessions = {
   title: "Sessions",
@@ -211,5 +231,5 @@ export const overviewList = { ...locks, title: "Overview", hint: undefined };
 
 /** @type {Map<string, List<unknown>>} By address, in the order of the tabs. */
 export const lists = new Map(
-  Object.entries({ overview: overviewList, waits, locks, pools, sessions, history, losses, members }),
+  Object.entries({ overview: overviewList, waits, locks, pools, fleets, sessions, history, losses, members }),
 );

@@ -2,6 +2,7 @@
 
 import { doubtAboutWaits, isDeadlocked, searchNote, withCycle } from "./deadlock.js";
 import { el } from "./dom.js";
+import { crashLoopLines, fleetLink, healthOf, workerBadges } from "./fleets.js";
 import { count, duration } from "./format.js";
 import { byName, memberName, problemOf, roleOf, stallOf } from "./health.js";
 import { longestWait, nextWaiter, skippedRun, waiterCount } from "./holds.js";
@@ -9,7 +10,7 @@ import { lockLink, plain, who } from "./links.js";
 import { blockedBy, howToUnblock, whyBlocked } from "./obstacles.js";
 import { coversAll } from "./permissions.js";
 import { commonReasons } from "./reasons.js";
-import { addressOf } from "./route.js";
+import { addressOf, historyAddress } from "./route.js";
 import { howToEndShortage, shortageLines, shortageText } from "./shortages.js";
 import { slotMeter, usageOf } from "./slots.js";
 import { age, badge, card, commaList, empty, footnote, muted } from "./widgets.js";
@@ -37,23 +38,29 @@ export function attention(overview, stale) {
   const quiet = overview.counts.contended + overview.counts.full_pools + losses.length === 0;
   const side = el("div.stack", {}, fullPools(overview), recentLosses(losses));
   const queues = overview.counts.contended > 1 && longestQueues(overview);
+  const { sick_fleets = 0 } = overview.counts;
+  const fleetsFirst = sick_fleets > 0 || Boolean(overview.stopped_fleets?.length);
   const cards = [
+    fleetsFirst && fleetCard(overview),
     blockedPools(overview),
     stuckHolds(overview),
     !quiet && el(queues ? "div.columns.three" : "div.columns", {}, queues, longestWaits(overview), side),
     disabledSlots(overview),
+    !fleetsFirst && fleetCard(overview),
   ];
   return [verdict(overview, losses.length, stale), withCycle(overview, cards)];
 }
 
 /** @type {(overview: Overview, losses: number) => string[]} */
 function findingsOf(overview, losses) {
-  const { members, counts, partial } = overview;
+  const { members, counts, partial, stopped_fleets: stopped = [] } = overview;
   const unhealthy = members.filter(problemOf).length;
-  const { stuck = 0, blocked_pools = 0, disabled_slots = 0 } = counts;
+  const { stuck = 0, blocked_pools = 0, disabled_slots = 0, sick_fleets = 0 } = counts;
   return [
     isDeadlocked(overview) && "A deadlock",
     unhealthy > 0 && count(unhealthy, "unhealthy member"),
+    sick_fleets > 0 && count(sick_fleets, "sick fleet"),
+    stopped.length > 0 && count(stopped.length, "stopped fleet") + (stopped.length < overviewRows ? "" : " or more"),
     blocked_pools > 0 && count(blocked_pools, "blocked pool"),
     stuck > 0 && count(stuck, "stuck hold"),
     counts.waiters > 0 &&
@@ -187,6 +194,33 @@ function stuckHolds({ stuck = [], counts }) {
     muted("Runs were skipped after these had lasted an hour"),
     el("div.across", {}, entries),
     unlisted > 0 && footnote(`${count(unlisted, "older hold is", "older holds are")} stuck too.`),
+  );
+}
+
+/** @param {Overview} overview */
+function fleetCard({ fleets = [], stopped_fleets = [], counts }) {
+  const running = fleets.map((fleet) => {
+    const health = el(fleet.unhealthy > 0 ? "b" : "span.muted", {}, healthOf(fleet));
+    const state = fleet.sick ? badge("sick", "red") : badge("healthy", "green");
+    return entry(fleet.fleet, fleetLink(fleet.fleet), state, health, workerBadges(fleet), ...crashLoopLines(fleet));
+  });
+  const stopped = stopped_fleets.map(({ fleet, age_seconds }) =>
+    entry(
+      fleet,
+      el("a.open", { href: historyAddress(`${fleet}/members`) }, plain(fleet)),
+      badge("stopped", "amber"),
+      `Its last worker ended ${duration(age_seconds)} ago.`,
+    ),
+  );
+  const unlisted = (counts.fleets ?? 0) - fleets.length;
+  return (
+    running.length + stopped.length > 0 &&
+    card(
+      "Fleets",
+      more("#fleets", "All fleets"),
+      el("div.across", {}, running, stopped),
+      unlisted > 0 && footnote(`Not shown: ${count(unlisted, "more fleet")}.`),
+    )
   );
 }
 

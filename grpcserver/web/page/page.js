@@ -3,7 +3,7 @@
 //   route.js --> three feeds (feed.js, api.js) --> views --> dom.js
 //                  overview                          header.js, overview.js, deadlock.js
 //                  rows                              listview.js, with lists.js and history.js
-//                  detail                            sheet.js, with lockview.js or sessionview.js
+//                  detail                            sheet.js, with lockview.js, fleetview.js or sessionview.js
 //
 // A view is a function of the address and the latest response. Its buttons pass an action of revoke.js,
 // poolactions.js or namedactions.js to confirm.js.
@@ -13,6 +13,7 @@ import { changes, clearMessage, dismiss } from "./confirm.js";
 import { isInCycle, withCycle } from "./deadlock.js";
 import { byId, update } from "./dom.js";
 import { Feed } from "./feed.js";
+import { loadFleet } from "./fleetview.js";
 import { drawHeader, drawWarnings, revealTab } from "./header.js";
 import { drawHistoryForm, offerNames, setUpHistoryForm } from "./historyform.js";
 import { handleKey } from "./keyboard.js";
@@ -20,7 +21,7 @@ import { lists, overviewList } from "./lists.js";
 import { drawRows, drawToolbar, queryOf } from "./listview.js";
 import { lockLoader } from "./lockview.js";
 import { attention, overviewRows } from "./overview.js";
-import { listPause, sessionPause } from "./pace.js";
+import { fleetPause, listPause, sessionPause } from "./pace.js";
 import { currentRoute } from "./route.js";
 import { drawSearch, setUpSearch } from "./search.js";
 import { loadSession } from "./sessionview.js";
@@ -102,7 +103,7 @@ function loadRows() {
 
 function loadDetail() {
   // A filter turns the address of a lock into that of a pool, which must not reopen the sheet.
-  const request = JSON.stringify([route.detail?.kind === "session", route.detail?.name]);
+  const request = JSON.stringify([route.detail?.kind.replace("pool", "lock"), route.detail?.name]);
   widenSheet(route.detail?.kind === "pool");
   if (request === opened && isSheetOpen()) return;
   opened = request;
@@ -112,6 +113,7 @@ function loadDetail() {
   openSheet(name);
   const pace = () => sessionPause(overview.data);
   if (kind === "session") detail.start(() => loadSession(name), pace);
+  else if (kind === "fleet") detail.start(() => loadFleet(name), fleetPause);
   else detail.start(lockLoader(name));
 }
 

@@ -2,13 +2,14 @@
 //
 //   #locks?find=deploy&sort=-waiters       a list
 //   #lock/NAME, #pool/NAME, #session/ID    a detail, which opens over the list that led to it
+//   #fleet/NAME?find=17                    a fleet with a filter
 //   #pool/NAME?select=os=ios&state=free    a pool with a filter
 //   #history?lock=NAME&slot=NAME&at=TIME   who had a lock or a slot
 
 /** @typedef {{kind: string, name: string, params: URLSearchParams}} DetailRoute */
 /** @typedef {{view: string, params: URLSearchParams, detail?: DetailRoute}} Route */
 
-/** @type {(kind: "lock" | "pool" | "session", name: string, filter?: Record<string, string>) => string} */
+/** @type {(kind: "lock" | "pool" | "fleet" | "session", name: string, filter?: Record<string, string>) => string} */
 export function addressOf(kind, name, filter = {}) {
   const settings = Object.entries(filter).filter(([, value]) => value);
   const query = settings.map(
@@ -40,7 +41,9 @@ let lastList = "";
 /** @returns {Route} */
 export function currentRoute() {
   const [, kind, name, filter] =
-    /^#(pool)\/([^?]+)\?(.*)/.exec(location.hash) ?? /^#(lock|pool|session)\/(.+)/.exec(location.hash) ?? [];
+    /^#(pool|fleet)\/([^?]+)\?(.*)/.exec(location.hash) ??
+    /^#(lock|pool|fleet|session)\/(.+)/.exec(location.hash) ??
+    [];
   if (kind && !history.state) history.replaceState(lastList || `#${kind}s`, "");
   lastList = kind ? history.state : location.hash || "#overview";
   const [view, ...query] = lastList.slice(1).split("?");
@@ -70,12 +73,13 @@ export function showList(changes = {}, { view = currentRoute().view, replace = f
 }
 
 /**
- * Changes the filter of the pool that is shown. The back button skips these steps.
- * @param {string} pool
+ * Changes the filter of the pool or fleet that is shown. The back button skips these steps.
+ * @param {"pool" | "fleet"} kind
+ * @param {string} name
  * @param {Record<string, string>} changes an empty value removes a parameter
  */
-export function filterPool(pool, changes) {
+export function filterDetail(kind, name, changes) {
   const filter = { ...Object.fromEntries(currentRoute().detail?.params ?? []), ...changes };
-  history.replaceState(history.state, "", addressOf("pool", pool, filter));
+  history.replaceState(history.state, "", addressOf(kind, name, filter));
   dispatchEvent(new HashChangeEvent("hashchange")); // at once, or a refresh could undo a keystroke
 }

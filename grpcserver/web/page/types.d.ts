@@ -121,6 +121,49 @@ interface Reason {
   since?: string;
 }
 
+type WorkerState = "working" | "standing_by" | "leaving" | "failing" | "unwell_failing" | "unwell_hung" | "silent";
+
+interface Fleet {
+  fleet: string;
+  pool?: boolean;
+  sick?: boolean;
+  partitions: number;
+  unowned: number;
+  unhealthy: number;
+  paused: number;
+  states: { state: WorkerState; workers: number }[];
+  crash_loops: { label: string; deaths: number; age_seconds: number }[];
+}
+
+interface FleetDetail extends Fleet {
+  workers: FleetWorker[];
+  unowned_slots: SlotSpan[];
+  paused_slots: SlotSpan[];
+  truncated?: boolean;
+}
+
+interface FleetWorker extends Client {
+  state: WorkerState;
+  age_seconds: number;
+  copies?: number;
+  partitions: FleetPartition[];
+}
+
+interface FleetPartition {
+  number: number;
+  name?: string;
+  token: string;
+  state: "healthy" | "revoked" | "hung" | "failing" | "worker_unwell" | "worker_silent";
+  age_seconds: number;
+  draining?: boolean;
+}
+
+interface SlotSpan {
+  first: number;
+  count: number;
+  name?: string;
+}
+
 interface Session extends Client {
   holds: number;
   waits: number;
@@ -217,6 +260,8 @@ interface Overview {
     blocked_pools?: number;
     stuck?: number;
     disabled_slots?: number;
+    fleets?: number;
+    sick_fleets?: number;
   };
   contended: LockState[];
   longest_queues?: LockState[];
@@ -224,6 +269,8 @@ interface Overview {
   full_pools: Pool[];
   blocked_pools?: Pool[];
   pools_with_disabled?: Pool[];
+  fleets?: Fleet[];
+  stopped_fleets?: { fleet: string; age_seconds: number }[];
   deadlock?: { cycle: BlockedWait[]; doubt?: string; ends_in_seconds?: number; partial?: boolean };
   losses: (EndedHold & { age_seconds: number })[];
   partial?: boolean;
@@ -235,8 +282,10 @@ interface Responses {
   locks: { locks: LockState[]; next?: string; now?: string };
   pools: { pools: Pool[]; next?: string };
   sessions: { sessions: Session[]; next?: string; partial?: boolean };
+  fleets: { fleets: Fleet[]; next?: string };
   history: PastHolds;
   members: { members: Member[] };
+  [path: `fleets/${string}`]: FleetDetail;
   [path: `sessions/${string}/locks`]: SessionLocks;
 }
 
@@ -245,7 +294,7 @@ interface Responses {
 /** What an element can contain. Strings become text. false and undefined are left out. */
 type Content = Node | string | false | undefined | Content[];
 
-/** The view of one lock, pool or session. */
+/** The view of one lock, pool, fleet or session. */
 interface Detail {
   title: Content;
   actions: Content;
