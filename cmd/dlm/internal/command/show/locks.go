@@ -27,6 +27,7 @@ import (
 func NewLocks(g *cli.Globals) *cobra.Command {
 	var out output.Format
 	var watch, deadlock, readable bool
+	var partition string
 	interval := time.Second
 	cmd := &cobra.Command{
 		Use:   "locks [PREFIX]",
@@ -44,6 +45,10 @@ out ("timeout"). A hold that is "finished" or "expired" only waits for the end o
 ("minimum"). Times pause while there is no leader, except for a holder's SINCE.
 
 If PREFIX is the whole name of a lock with waiters, a second table says what blocks them.
+
+A fleet of workers takes the place of its locks NAME/members and NAME/partitions, except in JSON.
+It gets one line, but the PREFIX NAME or NAME/ shows its workers and their partitions. The whole name
+of either lock lists its holds. --partition prints one partition's token, and the command that revokes it.
 
 If the tables are wider than the terminal, dlm prints a few lines for each holder and waiter instead.
 Output to a pipe or a file is always a table.
@@ -80,6 +85,14 @@ read, and misses a cycle that passes through any other.`,
 			if deadlock && (len(args) > 0 || watch) {
 				return exit.Usagef("--deadlock cannot be combined with a prefix or --watch")
 			}
+			if partition != "" {
+				if len(args) == 0 || watch || out == "json" {
+					return exit.Usagef("--partition needs a fleet's name, and cannot be combined with --watch or -o json")
+				}
+				return g.WithClient(func(ctx context.Context, c *client.Client) error {
+					return printPartition(ctx, g, c, prefix, partition)
+				})
+			}
 			if deadlock {
 				return checkDeadlock(g, out, readable)
 			}
@@ -92,7 +105,7 @@ read, and misses a cycle that passes through any other.`,
 				return watchLocks(g, source, prefix, out, interval)
 			}
 			return g.WithClient(func(ctx context.Context, c *client.Client) error {
-				found, err := printLocks(ctx, g, out, source(c, prefix), prefix)
+				found, err := printLocksAndFleets(ctx, g, c, out, source(c, prefix), prefix)
 				if errors.Is(err, client.ErrDenied) && !readable && prefix == "" {
 					return fmt.Errorf("%w\n'dlm locks --readable' lists what you may read", err)
 				}
@@ -107,8 +120,43 @@ read, and misses a cycle that passes through any other.`,
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep printing the list as it changes")
 	cmd.Flags().BoolVar(&deadlock, "deadlock", false, "look for a deadlock between processes")
 	cmd.Flags().BoolVar(&readable, "readable", false, "list or search only the locks that you may read")
+	cmd.Flags().StringVar(&partition, "partition", "", "show only the fleet's partition with this number or name")
 	cmd.Flags().Var(cmdline.Duration(&interval), "interval", "refresh period of --watch when nothing changes")
 	return cmd
+}
+
+// printLocksAndFleets prints a list once, and reports whether it had a lock or a fleet.
+func printLocksAndFleets(
+	ctx context.Context, g *cli.Globals, c *client.Client, out output.Format, read listing.Reader[client.LockInfo], prefix string,
+) (found bool, err error) {
+	fleets, err := readFleets(ctx, g, c, prefix, out)
+	if err != nil {
+		return false, err
+	}
+	if fleets.isEmpty() {
+		return printLocks(ctx, g, out, read, prefix)
+	}
+	read = fleets.without(read)
+	if found, err = hasAny(ctx, g, read); found {
+		_, err = printLocks(ctx, g, out, read, prefix)
+	}
+	if errors.Is(err, client.ErrDenied) && fleets.named != nil { // the caller may read just its two locks
+		err = nil
+	}
+	if err != nil {
+		return true, err
+	}
+	return true, fleets.print(found)
+}
+
+// hasAny spares a list of only fleets the head of an empty table.
+func hasAny(ctx context.Context, g *cli.Globals, read listing.Reader[client.LockInfo]) (bool, error) {
+	ctx, cancel := g.WithTimeout(ctx)
+	defer cancel()
+	for _, err := range read(ctx) {
+		return err == nil, err
+	}
+	return false, nil
 }
 
 // printLocks prints a list once, and reports whether it had a lock.
@@ -224,11 +272,15 @@ func watchLocks(g *cli.Globals, source lockSource, prefix string, out output.For
 	defer stop()
 	changed := notifyChanges(ctx, c, prefix)
 	for {
-		locks, err := readLocks(ctx, g, source(c, prefix))
+		fleets, err := readFleets(ctx, g, c, prefix, out)
 		if err != nil {
 			return err
 		}
-		if err := printUpdate(locks, out); err != nil {
+		locks, err := readLocks(ctx, g, fleets.without(source(c, prefix)))
+		if err != nil {
+			return err
+		}
+		if err := printUpdate(locks, fleets, out); err != nil {
 			return err
 		}
 		select {
@@ -241,16 +293,29 @@ func watchLocks(g *cli.Globals, source lockSource, prefix string, out output.For
 }
 
 // printUpdate prints one update of --watch.
-func printUpdate(locks []lockview.Lock, out output.Format) error {
+func printUpdate(locks []lockview.Lock, fleets fleetListing, out output.Format) error {
 	if out == "json" {
 		return output.WriteJSON(os.Stdout, locks, "")
 	}
-	title := time.Now().Format(time.TimeOnly) + "  " + output.Count(len(locks), "lock")
+	if stdio.IsTerminal(os.Stdout) {
+		fmt.Print("\x1b[H\x1b[2J")
+	}
+	now := time.Now().Format(time.TimeOnly)
+	if len(locks) == 0 && !fleets.isEmpty() {
+		fmt.Println(now)
+		return fleets.print(false)
+	}
+	fmt.Println(now + "  " + output.Count(len(locks), "lock"))
+	if err := printTable(locks); err != nil {
+		return err
+	}
+	return fleets.print(true)
+}
+
+func printTable(locks []lockview.Lock) error {
 	if !stdio.IsTerminal(os.Stdout) {
-		fmt.Println(title)
 		return output.WriteTable(os.Stdout, lockview.Table(locks))
 	}
-	fmt.Println("\x1b[H\x1b[2J" + title)
 	screen := lockview.NewScreen(os.Stdout, stdio.TerminalWidth(os.Stdout))
 	for _, l := range locks {
 		screen.Add(l)
