@@ -143,7 +143,9 @@ func (e *Engine) sendOne(now time.Duration, f *frames, r *request) {
 		r.countedLarge = true
 		e.largeInFlight += r.size
 	}
-	e.timers.arm(&r.timer, r, now+e.attemptTimeout(now, r))
+	timeout := e.attemptTimeout(now, r)
+	e.timers.arm(&r.timer, r, now+timeout)
+	e.longWaits.noteTimeout(r, timeout)
 	frame := f.frameFor(r.size)
 	if r.kind == kindRead {
 		frame.Reads = append(frame.Reads, r.read)

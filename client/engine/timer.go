@@ -40,6 +40,13 @@ func (ts *timers) arm(t *timer, owner expirer, at time.Duration) {
 	ts.fix(t.pos-1, alarm{at, ts.order, t})
 }
 
+// hasten moves a timer to an earlier time. It does nothing if the timer is due by then, or is not armed.
+func (ts *timers) hasten(t *timer, at time.Duration) {
+	if t.armed() && at < ts.heap[t.pos-1].at {
+		ts.arm(t, t.owner, at)
+	}
+}
+
 func (ts *timers) disarm(t *timer) {
 	if t.pos == 0 {
 		return

@@ -136,6 +136,17 @@ func (r *Router) renewalIsOverdue(now time.Duration) bool {
 	return deadline != Never && r.reached(now, r.latestDial(demand{deadline: deadline}))
 }
 
+// LastRepeat returns the last time at which a working link can answer a repeated renewal before the
+// search for another begins. sent is the time of the unanswered attempt, and deadline is its session's
+// part of Host.Deadline. The result is false if the leader's load may explain the wait until then.
+func (r *Router) LastRepeat(now, sent, deadline time.Duration) (at time.Duration, ok bool) {
+	if r.Crowded() {
+		return 0, false // a copy from each of its clients would double its work
+	}
+	at = max(now, r.latestDial(demand{deadline: deadline})-r.slowSilence())
+	return at, at-sent >= 2*r.latency.slowest
+}
+
 // isSuspect reports whether the link has been silent for twice the usual response time, or for a third
 // of the time to Host.Deadline. A single server gets more time, because a new connection helps only if
 // the old one is broken.
