@@ -16,7 +16,7 @@ const CAPABILITIES = [
   "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
   "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
   "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
-  "named-slots", "comparisons", "fake-outages", "fleets",
+  "named-slots", "comparisons", "fake-outages", "fleets", "fleet-health",
   "awaits-unlock", "checked-release", "limited-waits", "lasting-release", "pool-tries",
   "inherited-token", "expiry-field",
 ];
