@@ -142,7 +142,7 @@ var bugs = []bug{
 		{"aio.py", "if _has_unstarted_write(holder):", "if False:"},
 	}},
 	{"python", "partition-moves-under-its-work", changingFleet, safeLeases, []edit{
-		{"_worker.py", "        run.stopping = True\n", "        run.stopping = True\n        self.release(run.hold)\n"},
+		{"_worker.py", "        run.hold.tell_to_stop()\n", "        run.hold.tell_to_stop()\n        self.release(run.hold)\n"},
 	}},
 	{"asyncio", "appends-in-reverse", concurrentAppends, ordered, []edit{
 		{"_writer.py", "self._queue.append(write)", "self._queue.insert(1, write)"},

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import logging
 import queue
+import re
 import signal
 import subprocess
 import sys
@@ -14,13 +15,15 @@ from concurrent.futures import Future
 from typing import Any
 from unittest import mock
 
-from harness import Server, eventually
+from harness import FEATURES, Server, dead_address, eventually
 from oidc import Site
 
 import dlm
-from dlm import _background, _clock, _worker
+from dlm import _background, _batch, _clock, _worker
 
 logging.getLogger("dlm").setLevel(logging.ERROR)
+
+POOL = object()  # in place of a number of partitions
 
 
 def setUpModule() -> None:
@@ -81,10 +84,12 @@ class Threads(unittest.TestCase):
     def setUp(self) -> None:
         self.fake, self.ledger, self.name = dlm.testing.Fake(), Ledger(), self.id()
         self.on_server = False
+        self.clients: dict[str, Any] = {}
+        self.slots: dict[int, dlm.Slot] = {}
         self.members, self.partitions = f"{self.name}/members", f"{self.name}/partitions"
         self.addCleanup(lambda: self.assertEqual(self.ledger.faults, []))
 
-    def call(self, label: str, partitions: int, work: Any = None) -> tuple[Any, Any, Any]:
+    def call(self, label: str, partitions: Any, work: Any = None, **options: Any) -> tuple[Any, Any, Any]:
         """Returns the future of a call, and the functions that stop it and close its client."""
 
         def steady(partition: int, hold: dlm.Hold) -> None:
@@ -95,11 +100,32 @@ class Threads(unittest.TestCase):
 
         client = dlm.Client(server.address, label=label) if self.on_server else self.fake.client(label)
         stop = threading.Event()
-        call = in_thread(lambda: client.divide(self.name, partitions, work or steady, stop=stop))
+        call = in_thread(lambda: self.divide(client, label, partitions, work or steady, stop=stop, **options))
         return call, stop.set, client.close
 
-    def join(self, label: str, partitions: int, work: Any = None) -> Any:
-        call, stop, close = self.call(label, partitions, work)
+    def divide(self, client: Any, label: str, partitions: Any, work: Any, **options: Any) -> Any:
+        def on_slot(slot: dlm.Slot, hold: Any) -> Any:
+            self.slots[slot.number] = slot
+            return work(slot.number, hold)
+
+        self.clients[label] = client
+        if partitions is POOL:
+            return client.divide_pool(self.name, on_slot, **options)
+        return client.divide(self.name, partitions, work, **options)
+
+    def status(self, label: str, state: str, *partitions: str) -> dlm.WorkerStatus:
+        """Waits for the states of a worker and its partitions."""
+
+        def matching() -> dlm.WorkerStatus | None:
+            found = self.clients[label].worker_status(self.name)
+            states = found.state, *(partition.state for partition in found.partitions)
+            return found if states == (state, *partitions) else None
+
+        eventually(lambda: label in self.clients)
+        return eventually(matching)
+
+    def join(self, label: str, partitions: Any, work: Any = None, **options: Any) -> Any:
+        call, stop, close = self.call(label, partitions, work, **options)
         self.addCleanup(call.exception, 60)
         self.addCleanup(stop)
         self.addCleanup(self.ledger.stuck.clear)
@@ -140,7 +166,7 @@ class Threads(unittest.TestCase):
             self.expect(2, b=3)
 
     def test_loss_of_one_partition_waits_for_its_old_work(self) -> None:
-        self.join("a", 3)
+        self.join("a", 3, grace=600)
         self.expect(a=3)
         self.ledger.stuck.add("a")
         with mock.patch.object(_background, "warn") as warn:
@@ -149,6 +175,7 @@ class Threads(unittest.TestCase):
             eventually(lambda: len(self.fake.holders(self.partitions)) == 3)
             eventually(lambda: f"partition 1 of {self.name!r} waits for work" in str(warn.mock_calls))
         self.assertEqual(self.ledger.starts, [])
+        self.status("a", "joined", "running", "waiting", "running")
         self.ledger.stuck.clear()
         self.expect(1, a=3)
         self.assertRaisesRegex(dlm.InvalidArgument, "slot 3", self.fake.lose, self.partitions, slot=3)
@@ -197,6 +224,93 @@ class Threads(unittest.TestCase):
         self.assertEqual(self.join("b", 3).call.exception(60).reason, "other_permits")
         self.expect(0, a=2)
 
+    def test_planned_move_keeps_the_hold_until_a_loss(self) -> None:
+        self.join("a", 2, grace=600)
+        self.expect(a=2)
+        self.ledger.stuck.add("a")
+        self.join("b", 2)
+        hold = self.ledger.running["a", 1]
+        self.status("a", "joined", "running", "stopping")
+        self.assertEqual((eventually(hold.lost.is_set), hold.held(), hold.check()), (True, True, None))
+        self.fake.lose(self.partitions, slot=1)
+        self.assertRaisesRegex(dlm.LockLost, "expire", hold.check)
+
+    @unittest.skipUnless("batch_value" in FEATURES, "the server's batches cannot set a value")
+    def test_work_that_hangs_in_a_move_is_shown_and_can_be_revoked(self) -> None:
+        self.on_server = True
+        self.join("a", 2, grace=0, ttl=12)
+        self.expect(a=2)
+        self.ledger.stuck.add("a")
+        self.join("b", 2, self.as_work(lambda _: None))
+        hold = self.ledger.running["a", 1]
+        self.status("a", "joined", "running", "hung")
+        with self.assertRaises(dlm.LockLost) as raised:
+            hold.check()
+        self.assertEqual((hold.held(), raised.exception.reason), (False, "handed_over"))
+        eventually(lambda: server.lock(self.partitions)["holders"][1].get("value") == "hung")
+        server.dlm("revoke", self.partitions, "--token", str(hold.token))
+        self.assertEqual(self.status("a", "unwell", "hung", "hung").error.reason, "hung")
+        eventually(lambda: "unwell=hung" in server.lock(self.members)["holders"][0]["value"])
+        self.ledger.stuck.clear()
+        self.status("a", "joined", "running")
+        self.status("b", "joined", "running")
+
+    def test_broken_worker_leaves_its_share_to_a_healthy_one(self) -> None:
+        def fail(_: Any) -> None:
+            raise OSError("password secret refused")
+
+        self.join("a", 4, ttl=1)
+        self.expect(a=4)
+        with self.assertLogs("dlm", "WARNING") as logs:
+            self.join("b", 4, self.as_work(fail), ttl=1)
+            status = self.status("b", "unwell")
+            eventually(lambda: "is unwell" in str(logs.output))
+        self.assertEqual((status.ready, type(status.error.__cause__)), (False, OSError))
+        self.assertNotIn("secret", str(self.fake.client().lookup(self.members)))
+        self.expect(a=4)
+
+    def test_status_in_an_outage_and_of_a_spare_worker(self) -> None:
+        self.assertEqual(self.fake.client().worker_status(self.name), dlm.WorkerStatus("stopped"))
+        a = self.join("a", 1)
+        [partition] = self.status("a", "joined", "running").partitions
+        self.assertTrue(self.fake.client().check(self.partitions, partition.token))
+        self.join("b", 1)
+        self.assertTrue(self.status("b", "standing_by").ready)
+        self.fake.begin_outage()
+        self.assertIsInstance(self.status("a", "cut_off", "running").error, dlm.Unavailable)
+        self.assertFalse(self.status("b", "cut_off").ready)
+        self.fake.end_outage()
+        self.status("a", "joined", "running")
+        self.status("b", "standing_by")
+        a.close()
+        self.status("a", "stopped")
+
+    def test_pool_changes_while_the_fleet_runs(self) -> None:
+        self.assertRegex(str(self.join("x", POOL).call.exception(60)), "partitions.*dlm pools")
+        self.fake.apply_inventory(self.partitions, {"acme": {"tier": "gold"}})
+        self.join("a", POOL)
+        self.expect(1, a=1)
+        self.assertEqual((self.slots[0].name, self.slots[0].attributes), ("acme", {"tier": "gold"}))
+        self.join("b", POOL)
+        self.status("b", "standing_by")
+        self.fake.apply_inventory(self.partitions, {"acme": {"tier": "gold"}, "zeta": {}})
+        self.expect(1, a=1, b=1)
+        self.assertEqual(self.status("b", "joined", "running").partitions[0].name, "zeta")
+        self.fake.disable_slot(self.partitions, 0)
+        self.expect(1, a=1)
+        self.assertEqual(list(self.ledger.running), [("a", 1)])
+
+    def test_pool_without_names_on_a_server(self) -> None:
+        self.on_server = True
+        self.assertIsInstance(self.join("x", POOL).call.exception(60), dlm.NotFound)
+        server.dlm("pools", "set", self.partitions, "--size", "3")
+        self.join("a", POOL)
+        self.expect(3, a=3)
+        self.assertEqual(self.slots[2].name, "")
+        server.dlm("pools", "disable", self.partitions, "0", "--why", "paused")
+        self.expect(0, a=2)
+        self.assertEqual(sorted(self.ledger.running), [("a", 1), ("a", 2)])
+
     def as_work(self, step: Callable[[Any], None]) -> Any:
         return lambda _, hold: step(hold)
 
@@ -218,23 +332,26 @@ class Threads(unittest.TestCase):
     def test_bad_input(self) -> None:
         for partitions in 0, -1, 2**31, 1.5, "2", True, None:
             self.assertIsInstance(self.call("a", partitions)[0].exception(60), dlm.InvalidArgument)
+        for grace in -1, None, "5", float("inf"):
+            self.assertIsInstance(self.call("a", 1, grace=grace)[0].exception(60), dlm.InvalidArgument)
         self.assertIsInstance(self.call("a", 1, "work")[0].exception(60), TypeError)
         for self.name in "", "a/..", 7:
             self.assertIsInstance(self.call("a", 1)[0].exception(60), dlm.InvalidArgument)
 
 
 class Tasks(Threads):
-    def call(self, label: str, partitions: int, work: Any = None) -> tuple[Any, Any, Any]:
+    def call(self, label: str, partitions: Any, work: Any = None, **options: Any) -> tuple[Any, Any, Any]:
         async def steady(partition: int, hold: dlm.aio.Hold) -> None:
             with self.ledger.work(label, partition, hold):
                 with contextlib.suppress(asyncio.CancelledError):
-                    await asyncio.Event().wait()
+                    await hold.lost.wait()
                 assert hold.lost.is_set()
-                while label in self.ledger.stuck:  # noqa: ASYNC110 (another thread changes it)
-                    await asyncio.sleep(0.01)
+                while label in self.ledger.stuck:
+                    with contextlib.suppress(asyncio.CancelledError):
+                        await asyncio.sleep(0.01)
 
         async def divide() -> None:
-            task = asyncio.ensure_future(client.divide(self.name, partitions, work or steady))
+            task = asyncio.ensure_future(self.divide(client, label, partitions, work or steady, **options))
             started.set_result(task)
             with contextlib.suppress(asyncio.CancelledError):
                 await task
@@ -255,6 +372,23 @@ class Tasks(Threads):
             step(hold)
 
         return work
+
+    def test_abort_cancels_the_work(self) -> None:
+        async def work(_: int, hold: dlm.aio.Hold) -> None:
+            with self.ledger.work("a", 0, hold):
+                await asyncio.Event().wait()
+
+        a = self.join("a", 1, work, grace=600)
+        self.expect(a=1)
+        a.stop()
+        self.status("a", "stopped", "stopping")
+        self.assertEqual(self.ledger.counts(), {"a": 1})
+        self.fake.lose(self.partitions)
+        a.call.result(60)
+        a = self.join("a", 1, work, grace=0.1)
+        self.expect(a=1)
+        a.stop()
+        a.call.result(60)
 
     def test_second_cancellation_still_waits_for_the_work(self) -> None:
         a = self.join("a", 1)
@@ -355,7 +489,7 @@ class TwoFleets(unittest.TestCase):
         async def divide(client: dlm.aio.Client, name: str, partitions: int) -> None:
             async def work(partition: int, hold: dlm.aio.Hold) -> None:
                 with self.ledgers[name].work("a", partition, hold):
-                    await asyncio.Event().wait()
+                    await hold.lost.wait()
 
             await client.divide(name, partitions, work)
 
@@ -424,6 +558,41 @@ class Holds(unittest.TestCase):
             finally:
                 stop.set()
                 call.result(60)
+
+    def test_wrong_port_is_logged_with_its_address(self) -> None:
+        with contextlib.ExitStack() as stack, mock.patch.object(_background, "warn") as warn:
+            client = dlm.Client(address := dead_address(stack))
+            with one_partition(client, "nowhere"):
+                eventually(lambda: re.search(f"cut off for .*{address}", str(warn.mock_calls)))
+                self.assertEqual(client.worker_status("nowhere").state, "cut_off")
+
+    def test_frozen_server_cuts_a_member_and_a_spare_worker_off(self) -> None:
+        def are(*states: str) -> bool:
+            return tuple(client.worker_status("frozen").state for client in (first, spare)) == states
+
+        first, spare = dlm.Client(server.address), dlm.Client(server.address)
+        with first, spare, one_partition(first, "frozen") as holds:
+            holds.get(timeout=60)
+            with one_partition(spare, "frozen"):
+                eventually(lambda: are("joined", "standing_by"))
+                with server.paused():
+                    eventually(lambda: are("cut_off", "cut_off"))
+                    self.assertIn(server.address, str(first.worker_status("frozen").error))
+                eventually(lambda: not any(c.worker_status("frozen").error for c in (first, spare)))
+
+    def test_joins_like_release_0_12_where_values_cannot_change(self) -> None:
+        def open_without_values(window: _batch.Window, *args: Any) -> None:
+            open_window(window, *args)
+            window.sets_values = False
+
+        open_window = _batch.Window.__init__
+        with (
+            mock.patch.object(_batch.Window, "__init__", open_without_values),
+            dlm.Client(server.address) as client,
+            one_partition(client, "older") as holds,
+        ):
+            holds.get(timeout=60)
+            self.assertEqual(client.lookup("older/members").holders[0].value, "")
 
     def test_expired_token_without_a_session_is_outlasted(self) -> None:
         with Site() as site, dlm.Client(site.address, token_file=site.token_file) as client:

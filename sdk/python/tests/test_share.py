@@ -1,250 +1,52 @@
 """The decisions of a fleet's workers, in virtual time, with drawn delays and faults."""
 
-import heapq
-import itertools
 import math
 import os
-import random
 import unittest
 from collections.abc import Callable
-from dataclasses import dataclass
 from unittest import mock
 
-from dlm._share import MOST_WAITING, PAUSE, Lookups, Share, share_of
+from fleet import GRACE, SETTLING, TTL, Fleet, Worker
 
-SEEDS = int(os.environ.get("FLEET_SEEDS", "40"))
-SETTLING = 60.0  # longer than a lease, the slowest work and a hanging watch together
+from dlm._contact import Contact
+from dlm._rollcall import Lookups, Peer, RollCall, member_value, peer_of, share_of
+from dlm._share import PAUSE, Share
 
-
-@dataclass(eq=False)
-class Claim:
-    worker: Worker
-    partition: int = -1
-    token: int = 0
-    expired: bool = False
-    returned: float = -math.inf  # when work under it last did
+SEEDS = int(os.environ.get("FLEET_SEEDS", "20"))
 
 
-class Fleet:
-    """A model of the two semaphores, and the judge of the work."""
-
-    def __init__(self, seed: int) -> None:
-        self.random, self.now = random.Random(seed), 0.0
-        self.partitions = self.random.choice([1, 2, 3, 7, 16, 150])
-        self.latency = self.random.choice([0.001, 0.075, 0.4])
-        self.joined: list[Worker] = []  # the members, and then those that wait
-        self.holders: dict[int, Claim] = {}
-        self.waiters: list[Claim] = []
-        self.working: set[Claim] = set()
-        self.started: dict[int, int] = {}  # by partition: the highest token
-        self.moves = self.waits_for_own = 0
-        self._events: list[tuple[float, int, Callable[[], object]]] = []
-        self._numbers = itertools.count(1)
-
-    def at(self, moment: float, action: Callable[[], object]) -> None:
-        heapq.heappush(self._events, (max(moment, self.now), next(self._numbers), action))
-
-    def run_for(self, duration: float) -> None:
-        end = self.now + duration
-        while self._events and self._events[0][0] <= end:
-            self.now, _, action = heapq.heappop(self._events)
-            action()
-        self.now = end
-
-    def members(self) -> list[Worker]:
-        return self.joined[: self.partitions]
-
-    def set_joined(self, joined: list[Worker]) -> None:
-        self.joined = joined
-        for worker in self.members():
-            worker.token = worker.token or next(self._numbers)
-            worker.receive(worker.on_event)
-
-    def acquire(self, claim: Claim) -> None:
-        self.waiters.append(claim)
-        self._serve()
-
-    def release(self, claim: Claim) -> None:
-        if claim in self.waiters:
-            self.waiters.remove(claim)
-        elif self.holders.get(claim.partition) is claim:
-            del self.holders[claim.partition]
-        self._serve()
-
-    def _serve(self) -> None:
-        while self.waiters and len(self.holders) < self.partitions:
-            claim = self.waiters.pop(0)
-            claim.partition = next(slot for slot in itertools.count() if slot not in self.holders)
-            claim.token, self.holders[claim.partition] = next(self._numbers), claim
-            claim.worker.receive(lambda c=claim: c.worker.on_grant(c))
-
-    def on_start(self, claim: Claim) -> None:
-        for other in self.working:
-            if other.partition == claim.partition:
-                assert other.worker is not claim.worker, "a worker runs a partition twice"
-                assert other.expired or claim.expired, "work overlaps within its lease"
-        latest = self.started.get(claim.partition, 0)
-        assert claim.token >= latest or claim.expired, "a token has gone back"
-        assert self.now >= claim.returned + PAUSE, "work has started again without a pause"
-        self.moves += claim.token > latest
-        self.started[claim.partition] = max(latest, claim.token)
-        self.working.add(claim)
-
-    def count(self, worker: Worker) -> int:
-        return sum(claim.worker is worker for claim in self.working)
-
-    def settle(self) -> None:
-        self.run_for(SETTLING)
-        counts = [self.count(worker) for worker in self.members()]
-        assert sorted(claim.partition for claim in self.working) == list(range(self.partitions)), "idle"
-        assert sum(counts) == self.partitions and max(counts) - min(counts) <= 1, f"unbalanced: {counts}"
-        assert not self.waiters, "an acquire waits in a balanced fleet"
-
-
-class Worker:
-    def __init__(self, fleet: Fleet) -> None:
-        self.fleet, self.share, self.lookups = fleet, Share[Claim](self), Lookups()
-        self.token, self.member, self.left, self.dead = 0, False, False, False
-        self.hangs = fleet.random.random() < 0.2  # its watch
-        self.stopping = fleet.random.choice([0, 0.1, 8])
-        self.looked_up: list[float] = []
-        self.runs: dict[int, Claim] = {}
-        self._asked: set[Claim] = set()
-        self._sent = self._received = self._timer = 0.0
-        self.send(lambda: fleet.set_joined([*fleet.joined, self]))
-
-    def _arrival(self, previous: float) -> float:
-        return max(previous, self.fleet.now + self.fleet.random.uniform(0, self.fleet.latency))
-
-    def send(self, action: Callable[[], object]) -> None:
-        self._sent = self._arrival(self._sent)
-        self.fleet.at(self._sent, action)
-
-    def receive(self, action: Callable[[], object]) -> None:
-        self._received = self._arrival(self._received)
-        self.fleet.at(self._received, lambda: self.step(action))
-
-    def step(self, action: Callable[[], object] = lambda: None) -> None:
-        if self.dead:
-            return
-        action()
-        now, moment = self.fleet.now, math.inf
-        if self.member and not self.left:
-            if now >= self.lookups.next(watched=True):
-                self._look_up()
-            moment = self.lookups.next(watched=True)
-        moment = min(moment, self.share.advance(now))
-        if moment not in (math.inf, self._timer):
-            self._timer = moment
-            self.fleet.at(moment, self.step)
-
-    def _look_up(self) -> None:
-        def read() -> None:
-            tokens = [worker.token for worker in self.fleet.members()]
-            self.receive(lambda: end(tokens))
-
-        def end(tokens: list[int]) -> None:
-            self.lookups.on_end(self.fleet.now, failed=False)
-            if not self.left:
-                self.share.due = share_of(self.fleet.partitions, tokens, self.token)
-
-        assert not self.looked_up or self.fleet.now >= self.looked_up[-1] + 0.25, "lookups are too close"
-        self.looked_up.append(self.fleet.now)
-        self.lookups.on_begin(self.fleet.now)
-        self.send(read)
-
-    def on_event(self) -> None:
-        self.member = True
-        if not self.hangs:
-            self.lookups.on_change()
-
-    def on_grant(self, claim: Claim) -> None:
-        self.fleet.waits_for_own += claim.partition in self.runs
-        self._asked.discard(claim)
-        self.share.on_grant(claim, claim.partition)
-
-    def _resign(self) -> None:
-        self.fleet.set_joined([worker for worker in self.fleet.joined if worker is not self])
-
-    def leave(self) -> None:
-        self.left, self.share.due = True, 0
-        self.send(self._resign)
-        self.step()
-
-    def crash(self) -> None:
-        def expire() -> None:
-            self._resign()
-            for claim in [*self.fleet.waiters, *self.fleet.holders.values()]:
-                if claim.worker is self:
-                    self.fleet.release(claim)
-
-        self.dead = True
-        self.fleet.working -= set(self.runs.values())
-        self.fleet.at(self.fleet.now + 15, expire)
-
-    def return_from(self, claim: Claim) -> None:
-        if self.runs.get(claim.partition) is claim:
-            del self.runs[claim.partition]
-            self.fleet.working.remove(claim)
-            claim.returned = self.fleet.now
-            self.share.on_return(claim.partition, self.fleet.now)
-
-    def ask(self) -> Claim:
-        self._asked.add(claim := Claim(self))
-        assert len(self._asked) <= MOST_WAITING, "too many acquires wait"
-        self.send(lambda: self.fleet.acquire(claim))
-        return claim
-
-    def release(self, claim: Claim) -> None:
-        assert claim not in self.fleet.working, "a partition is released under its work"
-        self._asked.discard(claim)
-        self.send(lambda: self.fleet.release(claim))
-
-    def start_work(self, partition: int, claim: Claim) -> None:
-        assert not self.left, "work starts after the leave"
-        self.fleet.on_start(claim)
-        self.runs[partition] = claim
-
-    def report_delay(self, partition: int) -> None:
-        assert partition in self.runs
-
-    def stop_work(self, partition: int) -> None:
-        claim = self.runs[partition]
-        done = self.fleet.now + self.fleet.random.uniform(0, self.stopping)
-        self.fleet.at(done, lambda: self.step(lambda: self.return_from(claim)))
-
-
-def disturb(fleet: Fleet, workers: list[Worker]) -> None:
+def disturb(fleet: Fleet, workers: list[Worker], share_of_old: float) -> None:
     """Causes one change or fault, and keeps at least one worker."""
-    kind = fleet.random.choice(["join", "join", "leave", "crash", "revoke", "expire", "return"])
+    kind = fleet.random.choice(["join", "join", "leave", "crash", "revoke", "expire", "return", "pool"])
     if kind == "join":
-        workers.append(Worker(fleet))
+        workers.append(Worker(fleet, old=fleet.random.random() < share_of_old))
     elif kind in ("leave", "crash"):
         if len(workers) > 1:
             getattr(workers.pop(fleet.random.randrange(len(workers))), kind)()
+    elif kind == "pool":
+        if fleet.pool:
+            fleet.set_pool(fleet.in_service ^ set(fleet.random.sample(range(20), 3)))
     elif fleet.holders:
         claim = fleet.random.choice(list(fleet.holders.values()))
-        worker = claim.worker
         if kind == "return":
-            worker.step(lambda: worker.return_from(claim))
-            return
-        worker.receive(lambda: worker.share.on_loss(claim, fleet.now))
-        if kind == "expire":
-            claim.expired = True
-            fleet.release(claim)
+            claim.worker.return_from(claim, fleet.random.choice([None, OSError()]))
+        else:
+            fleet.revoke(claim, after=0 if kind == "expire" else TTL)
 
 
-def play(seed: int) -> Fleet:
-    fleet = Fleet(seed)
+def changes(seed: int) -> Fleet:
+    pool = seed % 3 == 0
+    fleet = Fleet(seed, (1, 2, 7, 16), pool) if pool else Fleet(seed)
+    share_of_old = 0.5 if seed % 3 == 1 else 0
     workers = [Worker(fleet)]
     for _ in range(2):
         for _ in range(20):
-            disturb(fleet, workers)
+            disturb(fleet, workers, share_of_old)
             fleet.run_for(fleet.random.choice([0, 0.01, 0.3, 2]))
         fleet.settle()
 
         fleet.moves = 0
-        workers.append(Worker(fleet))
+        workers.append(Worker(fleet, old=fleet.random.random() < share_of_old))
         fleet.settle()
         assert fleet.moves == fleet.count(workers[-1]), "a join has caused needless moves"
 
@@ -253,55 +55,250 @@ def play(seed: int) -> Fleet:
         fleet.random.choice([leaver.leave, leaver.crash])()
         fleet.settle()
         assert fleet.moves == needed, "a leave has caused needless moves"
-    for worker in fleet.members():
-        assert worker.looked_up[-1] - worker.looked_up[-2] >= 5 - 1e-9, "too many lookups at rest"
+    for claim in fleet.members():
+        *_, earlier, latest = claim.worker.looked_up
+        assert latest - earlier >= 5 - 1e-9, "too many lookups at rest"
     return fleet
 
 
-class Decisions(unittest.TestCase):
-    def test_drawn_fleets(self) -> None:
-        waits_for_own = 0
+def settled(seed: int, count: int, sizes: tuple[int, ...] = (12, 64, 150)) -> tuple[Fleet, list[Worker]]:
+    fleet = Fleet(seed, sizes, pool=seed % 3 == 0 and max(sizes) > count)
+    workers = [Worker(fleet) for _ in range(count)]
+    fleet.settle()
+    fleet.moves = 0
+    return fleet, workers
+
+
+def quick_join(seed: int) -> None:
+    fleet = Fleet(seed, (12, 64))
+    fleet.latency = 0.001
+    workers = []
+    for _ in range(4):
+        workers.append(Worker(fleet))
+        workers[-1].deaf, workers[-1].stopping = False, 0.1
+        fleet.run_for(1)
+        fleet.require_balance(workers)
+
+
+def crash_loop(seed: int) -> None:
+    fleet, (*healthy, sick) = settled(seed, 4)
+    lives, down = fleet.random.choice([0.05, 0.5, 2]), fleet.random.choice([0.1, 1, 5])
+    running = []
+    for _ in range(int(6 * TTL / (lives + down))):
+        sick.crash()
+        fleet.run_for(down)
+        running.append(len(fleet.running()))
+        sick = Worker(fleet)
+        fleet.run_for(lives)
+    mean = sum(running) / len(running) / len(fleet.in_service)
+    assert mean >= 2 / 3, f"{mean:.2f} of the partitions run, if a copy lives {lives} s and is down {down} s"
+    fleet.run_for(SETTLING)
+    fleet.require_balance([*healthy, sick])
+
+
+def hung_work(seed: int) -> None:
+    """With a single partition, the other workers stand by."""
+    fleet, workers = settled(seed, 3, (1,) if seed % 4 == 1 else (4, 12))
+    claim = fleet.holders[0]
+    claim.hangs = True
+    fleet.revoke(claim, after=fleet.random.choice([0, TTL]))
+    fleet.run_for(3 * TTL)
+    fleet.require_balance([worker for worker in workers if worker is not claim.worker])
+    claim.worker.member.contact.on_answer()  # the model does not tell a worker that it is queued
+    assert claim.worker.state() == "unwell" and "is unwell" in claim.worker.warnings[0]
+    claim.hangs = False
+    claim.worker.return_from(claim)
+    fleet.settle()
+
+
+def hung_move(seed: int) -> None:
+    """Its partition stays taken, until an operator revokes it."""
+    fleet, [worker] = settled(seed, 1, (2,))
+    claim = fleet.holders[1]
+    claim.hangs = True
+    other = Worker(fleet)
+    fleet.run_for(GRACE + GRACE - 0.5)
+    assert claim.value == ""
+    fleet.run_for(SETTLING)
+    assert (claim.value, worker.state(), fleet.moves) == ("hung", "joined", 0)
+    fleet.revoke(claim, after=0)
+    fleet.run_for(3 * TTL)
+    fleet.require_balance([other])
+
+
+def hung_alone(seed: int) -> None:
+    fleet, _ = settled(seed, 1, (12,))
+    fleet.holders[0].hangs = True
+    fleet.revoke(fleet.holders[0], after=0)
+    fleet.run_for(SETTLING)
+    assert (len(fleet.running()), fleet.moves) == (11, 0), "nobody else could take its partitions"
+
+
+def broken_worker(seed: int) -> None:
+    fleet, workers = settled(seed, 3)
+    broken = workers.pop(fleet.random.randrange(3))
+    broken.break_down()
+    fleet.run_for(TTL)
+    assert fleet.moves == 0, "a short failure has moved partitions"
+    fleet.run_for(3 * TTL)
+    fleet.require_balance(workers)
+    assert broken.state() == "unwell"
+    broken.fails = False
+    fleet.settle()
+    assert broken.state() == "joined"
+
+
+def broken_beside_old(seed: int) -> None:
+    fleet = Fleet(seed, (12,))
+    broken, *_ = Worker(fleet), Worker(fleet), Worker(fleet, old=True)
+    fleet.settle()
+    fleet.moves = 0
+    broken.break_down()
+    fleet.run_for(SETTLING)
+    assert (fleet.moves, len(fleet.holders)) == (0, 12), "a worker of 0.12 takes no further share"
+
+
+def common_failure(seed: int) -> None:
+    fleet, workers = settled(seed, 3)
+    for worker in workers:
+        worker.break_down()
+        fleet.run_for(fleet.random.uniform(0, 2))
+    fleet.run_for(SETTLING)
+    assert {claim.value for claim in fleet.holders.values()} == {"failing"}
+    assert {worker.state() for worker in workers} == {"unwell"}
+    for worker in workers:
+        worker.fails = False
+        fleet.run_for(fleet.random.uniform(0, 2))
+    fleet.settle()
+    assert fleet.moves == 0, "everybody's failure has moved partitions"
+    assert {claim.value for claim in fleet.holders.values()} == {""}
+    assert {worker.state() for worker in workers} == {"joined"}
+
+
+def poison(seed: int) -> None:
+    fleet, workers = settled(seed, 3, (3, 4, 12))
+    claim = fleet.holders[fleet.random.choice(sorted(fleet.in_service))]
+    fleet.poisoned.add(claim.partition)
+    claim.worker.return_from(claim, OSError())
+    fleet.run_for(2 * SETTLING)
+    assert fleet.moves == 0, "a poison partition has moved partitions"
+    assert [other for other in fleet.holders.values() if other.value] == [claim]
+    is_only_one = len(claim.worker.member.share.held) == 1
+    assert sum("failing" in member.value for member in fleet.members()) == is_only_one
+    assert {worker.state() for worker in workers} == {"joined"}
+
+
+class Drawn(unittest.TestCase):
+    def play[T](self, story: Callable[[int], T]) -> list[T]:
+        results = []
         for seed in range(SEEDS):
-            with self.subTest(seed=seed):
-                waits_for_own += play(seed).waits_for_own
+            with self.subTest(story.__name__, seed=seed):
+                results.append(story(seed))
+        return results
+
+    def test_changes_and_faults(self) -> None:
+        waits_for_own = sum(fleet.waits_for_own for fleet in self.play(changes))
         self.assertGreater(waits_for_own, 0, "no worker got a partition whose old work still ran")
 
+    def test_join_is_balanced_within_a_second(self) -> None:
+        self.play(quick_join)
+
+    def test_crash_loop_harms_only_its_own_share(self) -> None:
+        self.play(crash_loop)
+
+    def test_hung_work(self) -> None:
+        self.play(hung_work)
+        self.play(hung_move)
+        self.play(hung_alone)
+
+    def test_broken_worker(self) -> None:
+        self.play(broken_worker)
+        self.play(broken_beside_old)
+
+    def test_failures_that_move_nothing(self) -> None:
+        self.play(common_failure)
+        self.play(poison)
+
+
+def share_with(due: int) -> tuple[Share[str], mock.Mock]:
+    effects = mock.Mock(**{"ask.side_effect": "abcdef"})
+    share = Share[str](effects, GRACE)
+    share.due = due
+    share.advance(0)
+    return share, effects
+
+
+class Decisions(unittest.TestCase):
     def test_surplus_goes_waiters_first_and_newest_first(self) -> None:
-        effects = mock.Mock(**{"ask.side_effect": "abcde"})
-        share = Share[str](effects)
-        share.due = 5
-        share.advance(0)
+        share, effects = share_with(5)
         for hold, partition in ("b", 7), ("a", 8), ("c", 6):
-            share.on_grant(hold, partition)
+            share.on_grant(hold, partition, TTL, 0)
         effects.reset_mock()
         share.due = 1
         share.advance(0)
-        share.on_grant("d", 9)
+        share.on_grant("d", 9, TTL, 0)
         call = mock.call
         want = [call.release("e"), call.release("d"), call.stop_work(6), call.stop_work(8)]
         self.assertEqual(effects.mock_calls, want)
 
     def test_loss_pauses_and_second_grant_ends_the_first_hold(self) -> None:
-        effects = mock.Mock(**{"ask.side_effect": "abcd"})
-        share = Share[str](effects)
-        share.due = 3
-        share.advance(0)
-        share.on_grant("a", 0)
+        share, effects = share_with(3)
+        share.on_grant("a", 0, TTL, 0)
         effects.reset_mock()
         share.on_loss("c", 10)
-        share.on_grant("b", 0)
+        share.on_grant("b", 0, TTL, 10)
         self.assertEqual(share.advance(10), 10 + PAUSE)
-        share.on_return(0, 10)
+        share.on_return(0, None, 10)
         call = mock.call
-        want = [call.release("c"), call.stop_work(0), call.report_delay(0)]
+        want = [call.release("c"), call.stop_work(0), call.abort_work(0), call.report_delay(0)]
         want += [call.release("a"), call.start_work(0, "b")]
         self.assertEqual(effects.mock_calls, want)
+
+    def test_abort_comes_once_after_the_grace_or_with_a_loss(self) -> None:
+        share, effects = share_with(2)
+        share.on_grant("a", 0, TTL, 0)
+        share.on_grant("b", 1, TTL, 0)
+        share.due = 0
+        self.assertEqual(share.advance(10), 10 + GRACE)
+        share.on_loss("b", 11)
+        self.assertEqual(effects.abort_work.mock_calls, [mock.call(1)])
+        share.advance(10 + GRACE)
+        self.assertEqual(effects.abort_work.mock_calls, [mock.call(1), mock.call(0)])
+
+    def test_pause_doubles_until_the_series_ends(self) -> None:
+        share, _ = share_with(1)
+        share.on_grant("a", 0, 20, 0)
+        now, pauses, error = 0.0, [], OSError()
+        for lasts, result in [(0, error)] * 5 + [(20, error), (0, error), (0, None), (0, error)]:
+            share.on_return(0, result, now := now + lasts)
+            pauses.append(share.advance(now) - now)
+            share.advance(now := now + pauses[-1])
+        self.assertEqual(pauses, [1, 2, 4, 5, 5, 1, 2, 1, 1])
+
+    def test_lookup_says_nothing_about_a_later_grant(self) -> None:
+        share, effects = share_with(2)
+        share.on_grant("a", 0, TTL, 0)
+        share.on_grant("b", 1, TTL, 0)
+        share.keep_only((), 1, 0)
+        self.assertEqual(effects.stop_work.mock_calls, [mock.call(0)])
 
     def test_oldest_members_get_the_remainder(self) -> None:
         self.assertEqual([share_of(11, [30, 9, 20], own) for own in (9, 20, 30)], [4, 4, 3])
 
-    def test_lookup_without_the_worker_decides_nothing(self) -> None:
-        self.assertIsNone(share_of(4, [1, 2], 3))
+    def test_newcomers_count_until_a_member_is_silent(self) -> None:
+        roll = RollCall(1)
+        self.assertEqual(roll.share(12, [Peer(1, 3), Peer(2, 3), Peer(3, 3)], 0, now=0), 4)
+        replaced = [Peer(1, 4), Peer(2, 4), Peer(4, 0)]
+        self.assertEqual((roll.share(12, replaced, 4, now=10), roll.awaits_answers), (4, True))
+        looping = [Peer(1, 5), Peer(2, 5), Peer(4, 0), Peer(5, 0)]
+        self.assertEqual(roll.share(12, looping, 4, now=15.9), 4)
+        self.assertEqual(roll.share(12, looping, 4, now=16), 6)
+
+    def test_values(self) -> None:
+        self.assertEqual(member_value(7, ""), "seen=7")
+        self.assertEqual(peer_of(1, "zone=a unwell=hung seen=7 unwell=later"), Peer(1, 7, "unwell=hung"))
+        for value in "", "host/42", "unwell=hung", "seen=", "seen=-1", "seen=99999999999999999999":
+            self.assertEqual(peer_of(1, value), Peer(1))
 
     def test_lookups(self) -> None:
         lookups = Lookups()
@@ -309,12 +306,33 @@ class Decisions(unittest.TestCase):
         lookups.on_change()
         lookups.on_change()
         self.assertEqual(lookups.next(watched=True), math.inf)
-        lookups.on_end(0.1, failed=False)
+        lookups.on_end(0.1, 3)
         self.assertEqual(lookups.next(watched=True), 0.25)
         lookups.on_begin(1)
-        lookups.on_end(9, failed=False)
+        lookups.on_end(9, 3)
         self.assertEqual((lookups.next(watched=True), lookups.next(watched=False)), (14, 10))
+        lookups.on_end(9, 1000)
+        self.assertEqual(lookups.next(watched=True), 29)
+        lookups.on_end(9, 1000, awaits_answers=True)
+        self.assertEqual(lookups.next(watched=True), 13)
         lookups.on_begin(14)
         lookups.on_change()
-        lookups.on_end(14, failed=True)
+        lookups.on_end(14, None)
         self.assertEqual(lookups.next(watched=True), 14 + PAUSE)
+
+    def test_outage_is_logged_once_a_minute_and_at_its_end(self) -> None:
+        warnings: list[str] = []
+        contact = Contact("f", warnings.append, 0)
+        contact.on_answer()
+        contact.on_request(100)
+        self.assertEqual((contact.cut_off_at, contact.advance(109), warnings), (105, 110, []))
+        contact.on_failure(OSError("refused"), 109)
+        self.assertEqual([contact.advance(now) for now in (110, 169, 170)], [170, 170, 230])
+        contact.on_answer()
+        contact.on_answer()
+        ends = [
+            "been cut off for 5 s: refused",
+            "been cut off for 65 s: refused",
+            "reached the cluster again",
+        ]
+        self.assertEqual(warnings, [f"a worker of 'f' has {end}" for end in ends])

@@ -18,6 +18,7 @@ from ._observer import Leader
 from ._records import FileInfo, LockInfo, Party
 from ._slots import Slot
 lazy from . import aio, testing
+lazy from ._status import PartitionStatus, WorkerStatus
 
 __all__ = [
     "AccessDenied",
@@ -34,11 +35,13 @@ __all__ = [
     "LockLost",
     "NotAcquired",
     "NotFound",
+    "PartitionStatus",
     "Party",
     "ServerTooOld",
     "Slot",
     "TLSError",
     "Unavailable",
+    "WorkerStatus",
     "aio",
     "testing",
 ]

@@ -18,7 +18,7 @@ def work_in_threads(worker: Worker, work: Callable[[Run], None], stop: threading
         while not worker.done.done and not (stop and stop.is_set()):
             news = worker.listen()
             for run in worker.news():
-                if not run.stopping:
+                if not run.hold.told_to_stop:
                     name = f"dlm {worker.name} {run.partition}"
                     threading.Thread(target=_in_thread, args=(run, work), name=name, daemon=True).start()
             if not worker.done.done:
@@ -56,13 +56,14 @@ async def work_in_tasks(worker: Worker, work: Callable[[Run], Awaitable[object]]
 
     def ended(run: Run, task: asyncio.Task[None]) -> None:
         del tasks[run]
-        run.end()
         try:
             task.result()
         except (Exception, asyncio.CancelledError) as e:
             run.report(e)
         except BaseException:  # the event loop has raised it already
             pass
+        finally:
+            run.end()
 
     try:
         worker.start()

@@ -212,7 +212,7 @@ class SessionPlacer:
     def why_undecided(self, hold: Hold) -> Error:
         if self._full and hold not in self._claims:
             return LimitExceeded(str(self._full), self._full.reason)
-        return self._stall(hold).error()
+        return self.stall(hold).error()
 
     def _is_busy(self, name: str) -> bool:
         """Reports whether a wait for a lock may time out without asking the server."""
@@ -231,7 +231,7 @@ class SessionPlacer:
             return False
         return any(session.excludes(lock_of_queue(name), first.request.shared) for session in self._sessions)
 
-    def _stall(self, hold: Hold) -> Route:
+    def stall(self, hold: Hold) -> Route:
         claim = self._claims.get(hold)
         if claim is None and (self._opening or not self._sessions):
             return self._route  # the opening has its own deadline
@@ -242,7 +242,7 @@ class SessionPlacer:
         if not any(session.window.channel.stall().owed_since <= latest for session in self._sessions):
             return
         for hold in [*self._backlog.holds(), *self._claims]:
-            route = self._stall(hold)
+            route = self.stall(hold)
             if max(route.owed_since, hold.started) <= latest:
                 hold.fail(route.error())
 

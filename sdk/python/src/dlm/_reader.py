@@ -9,7 +9,7 @@ from typing import Any
 from . import _clock
 from ._attempt import Attempt
 from ._cluster import Cluster, path_of
-from ._errors import InvalidArgument, NotFound, ServerTooOld, Unavailable
+from ._errors import Error, InvalidArgument, NotFound, ServerTooOld, Unavailable
 from ._records import FileInfo, LockInfo, lock_of
 from ._route import Route, jitter
 
@@ -22,16 +22,28 @@ class Reader:
         self._cluster = cluster
         self._room = asyncio.Semaphore(_MOST_QUERIES)
         self._answered = -math.inf
+        self._routes: list[Route] = []  # in flight, oldest first
 
     async def _call(self, path: str, body: dict[str, Any] | None = None, streams: bool = False) -> Attempt:
         cluster, asked = self._cluster, _clock.now()
         async with self._room:  # waiting behind requests that succeed is no outage
             deadline = max(asked, self._answered) + cluster.retry_for
-            reply = await Route(cluster, streams=streams).call(
-                path, body, cluster.hedge(1.0), deadline=deadline
-            )
+            self._routes.append(route := Route(cluster, streams=streams))
+            try:
+                reply = await route.call(path, body, cluster.hedge(1.0), deadline=deadline)
+            finally:
+                self._routes.remove(route)
             self._answered = _clock.now()
             return reply.checked()
+
+    def why_unanswered(self) -> Error | None:
+        return self._routes[0].error() if self._routes else None
+
+    async def slots_in_service(self, pool: str) -> set[int]:
+        found = (await self._call(path_of("pools", pool))).body
+        named = {slot["number"] for slot in found.get("inventory", ())}
+        numbers = named if found.get("named") else set(range(found["size"]))
+        return numbers - {slot["slot"] for slot in found["disabled"]}
 
     async def lookup(self, name: str) -> LockInfo:
         return lock_of((await self._call(path_of("locks", name))).body)

@@ -1,4 +1,4 @@
-"""One call of `divide`. The background thread keeps its membership and its partitions, as `_share` decides.
+"""One call of `divide`. The background thread keeps its membership and partitions, as `_member` decides.
 
 That thread runs no code of the application. So it hands each run of the work to the caller of `divide`,
 which starts a thread or a task for it.
@@ -8,19 +8,32 @@ import asyncio
 import collections
 import functools
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
+from typing import Any
 
 from . import _background, _clock
 from ._backend import Backend
 from ._caller import Caller
-from ._errors import AccessDenied, ClusterMismatch, Error, InvalidArgument, LockLost, ServerTooOld, TLSError
+from ._contact import SILENCE
+from ._errors import (
+    AccessDenied,
+    ClusterMismatch,
+    Error,
+    InvalidArgument,
+    LockLost,
+    NotFound,
+    ServerTooOld,
+    TLSError,
+    Unavailable,
+)
 from ._hold import RELEASE_WAIT, Hold
+from ._member import Member
 from ._promise import Promise
-from ._records import LockInfo
-from ._request import Request, check_name, check_range
-from ._share import PAUSE, Lookups, Share, share_of
+from ._request import Request, check_name, seconds
+from ._slots import Slot
+from ._status import WorkerStatus
+from ._watch import Watch
 
-_MOST_PARTITIONS = 2**31 - 1  # every language can number them
 _WARNING_GAP = 10.0  # between equal warnings; a lost session takes all partitions with it
 
 
@@ -38,97 +51,68 @@ class Run:
 
     def __init__(self, worker: Worker, partition: int, hold: Hold) -> None:
         self.partition, self.hold, self._worker = partition, hold, worker
-        self.stopping = False
         self._ticket = {"unclaimed": True}  # a pop is atomic, and needs no mutex
+        self._error: BaseException | None = None
+
+    def slot(self) -> Slot:
+        named = self.hold.named_slots
+        return named[0] if named else Slot(self.partition, "", {}, dirty=True)
 
     def claim(self) -> bool:
         """Only the first call succeeds, and its caller has to call `end`."""
         return self._ticket.pop("unclaimed", False)
 
     def is_wanted(self) -> bool:
-        return self.hold.held() and not self._worker.leaving
+        return self.hold.held() and not self.hold.told_to_stop and not self._worker.leaving
 
     def report(self, error: BaseException) -> None:
         """Logs the work's error, unless that only says that it was told to stop."""
+        self._error = error
         if self.is_wanted() or not isinstance(error, LockLost | asyncio.CancelledError):
             message = "the work on partition %d of %r failed"
             _background.log.error(message, self.partition, self._worker.name, exc_info=error)
 
     def end(self) -> None:
-        self._worker.post(self._worker.on_return, self.partition)
-
-
-class _Members:
-    """Follows the members of a fleet, while the worker is one of them."""
-
-    def __init__(
-        self,
-        backend: Backend,
-        name: str,
-        wake: Callable[[], None],
-        on_result: Callable[[LockInfo | BaseException], None],
-    ) -> None:
-        self._backend, self._name, self._wake, self._on_result = backend, name, wake, on_result
-        self._lookups = Lookups()
-        self._watch = backend.watch(name, self._on_change, wake)
-        self._lookup: asyncio.Task[None] | None = None
-
-    def _on_change(self) -> None:
-        self._lookups.on_change()
-        self._wake()
-
-    def advance(self, now: float) -> float:
-        if now >= self._lookups.next(self._watch.live):
-            self._watch.start()
-            self._lookups.on_begin(now)
-            self._lookup = self._backend.background.spawn(self._look_up())
-        return self._lookups.next(self._watch.live)
-
-    async def _look_up(self) -> None:
-        result: LockInfo | Exception
-        try:
-            result = await self._backend.reads.lookup(self._name)
-        except Exception as e:
-            result = e
-        self._lookups.on_end(_clock.now(), failed=isinstance(result, Exception))
-        self._on_result(result)
-
-    def stop(self) -> None:
-        self._watch.stop()
-        if self._lookup:
-            self._lookup.cancel()
+        self._worker.post(self._worker.on_return, self.partition, self._error)
 
 
 class Worker:
     def __init__(
-        self, backend: Backend, name: str, partitions: int, ttl: float | None, caller: Caller
+        self,
+        backend: Backend,
+        name: str,
+        partitions: int | None,
+        ttl: float | None,
+        grace: float,
+        caller: Caller,
     ) -> None:
+        """Without `partitions`, it divides a pool."""
         check_name(name)
-        check_range("partitions", partitions, 1, _MOST_PARTITIONS)
+        if seconds("grace", grace, zero=True) == math.inf:
+            raise InvalidArgument(f"grace must be a finite number of seconds, not {grace!r}")
         self.name, self._count, self._backend, self._caller = name, partitions, backend, caller
-        self._for_membership, self._for_partition = (
-            Request(lock, ttl, {"mode": "shared", "permits": partitions, "weight": 1}, leads=has_margin)
-            for lock, has_margin in ((f"{name}/members", False), (f"{name}/partitions", True))
-        )
+        permits: dict[str, Any] = {"permits": partitions, "weight": 1} if partitions else {}
+        slots = permits or {"pool": True, "weight": 1}
+        self._for_membership = Request(f"{name}/members", ttl, {"mode": "shared", **permits})
+        self._for_partition = Request(f"{name}/partitions", ttl, {"mode": "shared", **slots}, leads=True)
         self.leaving = False
         self.done: Promise[None] = Promise()
         self._loop = backend.background.loop
-        self._share = Share[Hold](self)
-        self._membership: Hold | None = None
-        self._members: _Members | None = None  # once the membership is granted
-        self._joins_at = -math.inf
+        self._member = Member[Hold](self, name, grace, _clock.now())
+        self._watches: list[Watch] = []  # while it is a member
+        self._lookup: asyncio.Task[None] | None = None
+        self._was_queued = False  # for the present membership
         self._runs: dict[int, Run] = {}  # by partition
-        self._news: collections.deque[Run] = collections.deque()  # the runs to start or to stop
+        self._news: collections.deque[Run] = collections.deque()  # the runs to start or to abort
         self._listener: Promise[None] = Promise()
         self._releasing: set[Hold] = set()
-        self._left = False
         self._error: BaseException | None = None
         self._returns_by = math.inf  # even if releases have no answer
         self._woken = False
         self._timer: asyncio.TimerHandle | None = None
         self._warning, self._warned = "", -math.inf
 
-    # The caller of `divide` calls these.
+    # The application's threads call these.
 
     def start(self) -> None:
         self.post(self._begin)
@@ -146,39 +130,35 @@ class Worker:
         return self._listener
 
     def news(self) -> Iterator[Run]:
-        """Yields each run when it has to start, and again when it is `stopping`."""
+        """Yields each run when it has to start, and again when it is aborted."""
         while self._news:
             yield self._news.popleft()
+
+    def status(self) -> WorkerStatus:
+        return self._member.status(_clock.now(), self.leaving)
+
+    def describe(self, hold: Hold) -> tuple[str, int]:
+        return hold.named_slots[0].name if hold.named_slots else "", hold.token
 
     def post(self, function: Callable[..., object], *args: object) -> None:
         if not self._backend.background.inherited():
             self._backend.background.post(function, *args)
 
     # Only the background thread calls the rest. Holds report through the loop, because they may do so
-    # in the middle of a step of the Share.
+    # in the middle of a step of the Member.
 
     def _begin(self) -> None:
-        self._backend.on_close.add(self._on_close)
+        self._backend.workers[self] = None
         self._wake()
 
-    def _on_close(self) -> None:
+    def on_close(self) -> None:
         self._leave(LockLost(f"left the fleet {self.name!r}: the client was closed", "client_closed"))
 
     def _leave(self, error: BaseException | None) -> None:
-        if not self._left:
-            self.leaving, self._left, self._error = True, True, error
-            self._resign()
-
-    def _resign(self) -> None:
-        """The membership goes first, or the slowest work would keep all other partitions idle."""
-        if self._members:
-            self._members.stop()
-        if self._membership:
-            self.release(self._membership)
-        self._membership, self._members, self._joins_at = None, None, _clock.now() + PAUSE
-        self._share.due = 0
-        self._share.advance(_clock.now())
-        self._wake()
+        if not self._member.left:
+            self.leaving, self._error = True, error
+            self._member.leave(_clock.now())
+            self._wake()
 
     def _wake(self) -> None:
         if not self._woken:
@@ -189,83 +169,163 @@ class Worker:
         self._woken, now = False, _clock.now()
         if self._timer:
             self._timer.cancel()
-        moment = self._finish(now) if self._left else min(self._join(now), self._share.advance(now))
+        moment = self._member.advance(now)
+        if self._member.left:
+            moment = moment if self._runs else self._finish(now)
+        elif self._is_unanswered(now):
+            moment = min(moment, now + _clock.TICK)
         if moment < math.inf:
             self._timer = self._loop.call_at(moment, self._wake)
 
-    def _join(self, now: float) -> float:
-        if self._members:
-            return self._members.advance(now)
-        if now < self._joins_at:
-            return self._joins_at
-        self._membership = self._membership or self._acquire(self._for_membership, self._on_membership)
-        return math.inf
+    def _is_unanswered(self, now: float) -> bool:
+        """Tells the Member how its join or its lookup stands. Nothing reports that, so it has to be asked."""
+        membership, contact = self._member.membership, self._member.contact
+        if self._lookup and not self._lookup.done():
+            contact.cause = self._backend.reads.why_unanswered() or contact.cause
+            return True
+        if not membership or membership.granted.done:
+            return False
+        if not (cause := self._backend.why_undecided(membership, now - SILENCE)):
+            self._was_queued = True
+            contact.on_answer()
+        elif self._was_queued:
+            contact.on_failure(cause, now)
+        elif not contact.cause or isinstance(contact.cause, Unavailable | LockLost):  # a refusal says more
+            contact.cause = cause
+        return True
 
     def _finish(self, now: float) -> float:
-        if self._share.is_working():
-            return math.inf
         self._returns_by = min(self._returns_by, now + RELEASE_WAIT)
         if self._releasing and now < self._returns_by:
             return self._returns_by
-        self._backend.on_close.discard(self._on_close)
+        self._backend.workers.pop(self, None)
         self.done.settle(error=self._error)
         self._listener.settle()
         return math.inf
 
-    def _acquire(self, request: Request, on_change: Callable[[Hold], None]) -> Hold:
+    def _acquire(self, request: Request, on_change: Callable[[Hold], None], value: str = "") -> Hold:
         """Calls back at the grant, and at a failure or a loss."""
         hold = Hold(self._backend, request, math.inf, self._caller, set(), {}, set())
         hold.scoped = hold.explicit = True
+        hold.value = value
         hold.on_loss = functools.partial(self._loop.call_soon, on_change, hold)
         hold.granted.then(hold.on_loss)
         self._backend.start(hold)
         return hold
 
     def _on_membership(self, hold: Hold) -> None:
-        if hold is not self._membership:
+        if hold is not self._member.membership:
             return
         if error := hold.granted.error() or hold.loss():
-            self._on_error(error)
-            self._resign()
+            self._on_missed_answer(error)
+            self._member.resign(_clock.now())
         else:
-            self._members = _Members(self._backend, hold.request.name, self._wake, self._on_members)
-            self._wake()
-
-    def _on_members(self, result: LockInfo | BaseException) -> None:
-        if isinstance(result, BaseException):
-            self._on_error(result)
-        elif self._membership:
-            members = [holder.token for holder in result.holders if not holder.revoked]
-            due = share_of(self._count, members, self._membership.token)
-            self._share.due = self._share.due if due is None else due
+            names = [hold.request.name] if self._count else [hold.request.name, self._for_partition.name]
+            self._watches = [self._backend.watch(name, self._on_change, self._wake) for name in names]
+            self._member.on_membership(hold.token, hold.ttl())
         self._wake()
 
+    def _on_change(self) -> None:
+        self._member.lookups.on_change()
+        self._wake()
+
+    async def _look_up(self) -> None:
+        try:
+            members = await self._backend.reads.lookup(self._for_membership.name)
+            in_service = await self._in_service()
+        except Exception as e:
+            self._member.on_failed_lookup(_clock.now())
+            if not isinstance(e, Unavailable):
+                self._member.contact.on_answer()
+            self._on_missed_answer(e)
+        else:
+            self._member.on_lookup(members, in_service, _clock.now())
+        self._wake()
+
+    async def _in_service(self) -> Collection[int]:
+        if self._count:
+            return range(self._count)
+        return await self._backend.reads.slots_in_service(self._for_partition.name)
+
+    def _on_missed_answer(self, error: BaseException) -> None:
+        """A join or a lookup has failed, or the membership is lost."""
+        self._member.contact.cause = error
+        if isinstance(error, Unavailable):
+            self._member.contact.on_failure(error, _clock.now())
+        self._on_error(error)
+
     def _on_partition(self, hold: Hold) -> None:
-        if hold.lost_by("handed_over"):
-            return
         if error := hold.granted.error() or hold.loss():
-            self._share.on_loss(hold, _clock.now())
-            self._on_error(error)
+            self._member.share.on_loss(hold, _clock.now())
+            has_pool_changed = not self._count and getattr(error, "reason", "") == "other_permits"
+            if not has_pool_changed:
+                self._on_error(error)
         elif not hold.ended:
-            self._share.on_grant(hold, hold.slots[0])
+            self._member.share.on_grant(hold, hold.slots[0], hold.ttl(), _clock.now())
+        self._wake()
+
+    def _on_value(self, hold: Hold, result: Promise[None]) -> None:
+        error = result.error()
+        self._member.on_value(hold, error is not None, _clock.now())
+        if hold is self._member.membership and isinstance(error, InvalidArgument):
+            # An older server has taken over. A value that never changes would stall the roll call.
+            self._member.resign(_clock.now())
+        elif error and hold.held():
+            self._warn_of_retry(error)
         self._wake()
 
     def _on_error(self, error: BaseException) -> None:
-        if _is_final(error):
+        if isinstance(error, NotFound) and not self._count:
+            pool = self._for_partition.name
+            self._leave(NotFound(f"there is no pool {pool!r}: define it with `dlm pools`", error.reason))
+        elif _is_final(error):
             self._leave(error)
-            return
-        now, warning = _clock.now(), f"a worker of {self.name!r} will try again: {error}"
-        is_new = warning != self._warning or now >= self._warned + _WARNING_GAP
-        if is_new and self._backend.logs_losses and not self._left:
-            self._warning, self._warned = warning, now
-            _background.warn(warning)
+        else:
+            self._warn_of_retry(error)
 
-    def on_return(self, partition: int) -> None:
+    def _warn_of_retry(self, error: BaseException) -> None:
+        now, warning = _clock.now(), f"a worker of {self.name!r} will try again: {error}"
+        if isinstance(error, Unavailable) and now >= self._member.contact.cut_off_at:
+            return  # an outage has warnings of its own
+        is_new = warning != self._warning or now >= self._warned + _WARNING_GAP
+        if is_new and self._backend.logs_losses and not self._member.left:
+            self._warning, self._warned = warning, now
+            self.warn(warning)
+
+    def on_return(self, partition: int, error: BaseException | None) -> None:
         del self._runs[partition]
-        self._share.on_return(partition, _clock.now())
+        self._member.share.on_return(partition, error, _clock.now())
         self._wake()
 
-    # The effects of the Share.
+    # The effects of the Member.
+
+    def join(self, value: str) -> Hold:
+        self._was_queued = False
+        return self._acquire(self._for_membership, self._on_membership, value)
+
+    def resign(self, membership: Hold) -> None:
+        while self._watches:
+            self._watches.pop().stop()
+        if self._lookup:
+            self._lookup.cancel()
+        self._lookup = None
+        self.release(membership)
+
+    def is_watched(self) -> bool:
+        return all(watch.live for watch in self._watches)
+
+    def look_up(self) -> None:
+        for watch in self._watches:
+            watch.start()
+        self._lookup = self._backend.background.spawn(self._look_up())
+
+    def set_value(self, hold: Hold, value: str) -> None:
+        result = Promise[None]()
+        result.then(lambda: self._on_value(hold, result))
+        hold.set_value(value, result)
+
+    def warn(self, message: str) -> None:
+        _background.warn(message)
 
     def ask(self) -> Hold:
         return self._acquire(self._for_partition, self._on_partition)
@@ -275,6 +335,7 @@ class Worker:
             self._releasing.remove(hold)
             self._wake()
 
+        self._member.values.forget(hold)
         if hold.active:
             self._releasing.add(hold)
             hold.released.then(released)
@@ -286,16 +347,18 @@ class Worker:
         self._tell(self._runs[partition])
 
     def report_delay(self, partition: int) -> None:
-        _background.warn(f"partition {partition} of {self.name!r} waits for work that has outlived its lease")
+        self.warn(f"partition {partition} of {self.name!r} waits for work that has outlived its lease")
 
     def stop_work(self, partition: int) -> None:
         run = self._runs[partition]
-        run.hold.lose(f"partition {partition} is being handed over", "handed_over")
-        run.stopping = True
+        run.hold.tell_to_stop()
         if run.claim():  # it has not begun, and the caller may be too busy to see it
             run.end()
-        else:
-            self._tell(run)
+
+    def abort_work(self, partition: int) -> None:
+        run = self._runs[partition]
+        run.hold.abort(f"partition {partition} is being handed over")
+        self._tell(run)
 
     def _tell(self, run: Run) -> None:
         self._news.append(run)

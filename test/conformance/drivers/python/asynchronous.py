@@ -12,6 +12,7 @@ import dlm
 objects = {}
 releases = {}  # for the holds that are not ended by a call of __aexit__
 tasks = {}
+statuses = {}  # of the workers
 blocks = {}  # the tasks of stubborn acquires
 
 
@@ -93,15 +94,22 @@ async def finish(lock: dlm.aio.Lock, command: dict) -> dict:
 
 
 async def divide(client, command):
-    async def work(partition, hold):
-        common.log_work(command, "start", partition, hold)
-        try:
-            await asyncio.Event().wait()
-        finally:
-            await asyncio.sleep(command.get("wait", 0))
-            common.log_work(command, "end", partition, hold)
+    async def stop():
+        await asyncio.sleep(command.get("wait", 0))
+        while common.work_is(command, "hangs"):  # noqa: ASYNC110 (the runner removes a file)
+            await asyncio.sleep(0.02)
 
-    await client.divide(command["lock"], command["permits"], work, ttl=command.get("ttl"))
+    async def work(partition, hold):
+        common.begin_work(command, partition, hold)
+        with contextlib.suppress(asyncio.CancelledError):
+            await hold.lost.wait()
+        stopping = asyncio.create_task(stop())
+        while not stopping.done():
+            with contextlib.suppress(asyncio.CancelledError):  # it ignores the abort
+                await asyncio.shield(stopping)
+        common.log_work(command, "end", partition, hold)
+
+    await common.divide(client, command, work)
 
 
 async def do(command):
@@ -170,6 +178,9 @@ async def do(command):
             return common.describe_leader(await anext(objects[command["observer"]]))
         case "divide":
             objects[command["id"]] = asyncio.create_task(divide(client, command))
+            statuses[command["id"]] = lambda: client.worker_status(command["lock"])
+        case "status":
+            return {"value": statuses[command["hold"]]().state}
         case "leave":
             lock.cancel()
             with contextlib.suppress(asyncio.CancelledError):

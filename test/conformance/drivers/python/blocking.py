@@ -145,16 +145,17 @@ class Worker(threading.Thread):
         self.start()
 
     def run(self):
-        name, partitions, ttl = self.command["lock"], self.command["permits"], self.command.get("ttl")
         try:
-            self.client.divide(name, partitions, self.work, ttl=ttl, stop=self.stop)
+            common.divide(self.client, self.command, self.work, stop=self.stop)
         except dlm.Error as e:
             self.error = e
 
     def work(self, partition, hold):
-        common.log_work(self.command, "start", partition, hold)
+        common.begin_work(self.command, partition, hold)
         hold.lost.wait()
         time.sleep(self.command.get("wait", 0))
+        while common.work_is(self.command, "hangs"):
+            time.sleep(0.02)
         common.log_work(self.command, "end", partition, hold)
 
     def result(self):
@@ -229,6 +230,8 @@ def do(command):
             return common.describe_leader(next(objects[command["observer"]]))
         case "divide":
             objects[command["id"]] = Worker(client, command)
+        case "status":
+            return {"value": lock.client.worker_status(lock.command["lock"]).state}
         case "leave":
             lock.stop.set()
             lock.result()

@@ -24,7 +24,7 @@ CAPABILITIES: list[str] = [
     "extend", "at-least", "lock-delay", "elections", "early-notice", "append", "files", "lookup",
     "tokens", "tls", "certificates", "managed-sessions", "behind-own", "ordered-writes", "libc",
     "background-release", "idle-sessions", "close-ends-holds", "untyped", "fake",
-    "named-slots", "comparisons", "fake-outages", "fleets",
+    "named-slots", "comparisons", "fake-outages", "fleets", "fleet-health",
     "awaits-unlock", "checked-release", "limited-waits", "lasting-release", "pool-tries",
     "inherited-token", "expiry-field", "strict-blocks",
 ]
@@ -102,6 +102,27 @@ def new_lock(client, command):
     if "lead" in command:
         return client.lead(command["lock"], command["lead"], **options)
     return (client.semaphore if "permits" in options else client.lock)(command["lock"], **options)
+
+
+def work_is(command, fault):
+    """Reports whether the runner has told a worker's work that it `hangs` or `fails`."""
+    return os.path.exists(f"{command['file']}.{command['text']}.{fault}")
+
+
+def begin_work(command, partition, hold):
+    if work_is(command, "fails"):
+        raise RuntimeError("the runner has made the work fail")
+    log_work(command, "start", partition, hold)
+
+
+def divide(client, command, work, **options):
+    """For the asyncio client, it returns the coroutine."""
+    options["ttl"] = command.get("ttl")
+    if "permits" in command:
+        return client.divide(command["lock"], command["permits"], work, **options)
+    return client.divide_pool(
+        command["lock"], lambda slot, hold: work(int(slot.name.rpartition("-")[2]), hold), **options
+    )
 
 
 def log_work(command, event, partition, hold):
