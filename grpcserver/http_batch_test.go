@@ -118,6 +118,18 @@ func TestBatchKeepsAwaitedResults(t *testing.T) {
 	})
 }
 
+func TestBatchSetsAValue(t *testing.T) {
+	inHTTPWorld(t, func(t *testing.T, _ *running, u httpUser) {
+		b := u.batcher("b")
+		token := b.expect(op(1, "acquire", "lock", "a", "value", "first"), 200, "").Token
+		b.expect(op(2, "set_value", "lock", "a", "token", token, "value", "second"), 200, "")
+		b.expect(op(3, "set_value", "lock", "a", "token", token-1, "value", "third"), 410, "stale_token")
+		if body := u.get("/v1/locks/a").body; !strings.Contains(body, `"value":"second"`) {
+			t.Errorf("the lock is %s", body)
+		}
+	})
+}
+
 func TestHTTPSaysWhetherASessionMayIdle(t *testing.T) {
 	s := start(t, Options{Dir: t.TempDir(), Limits: &dlmv1.Limits{Sessions: 4}})
 	defer s.stop()

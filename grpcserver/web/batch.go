@@ -27,15 +27,15 @@ type batchIn struct {
 }
 
 type requestIn struct {
-	Op       string `json:"op" required:"true" doc:"One of acquire, cancel, release, extend, append, delete, renew and close. Delete needs the feature batch_delete."`
+	Op       string `json:"op" required:"true" doc:"One of acquire, cancel, release, extend, set_value, append, delete, renew and close. Delete needs the feature batch_delete, and set_value needs batch_value."`
 	Session  string `json:"session" required:"true" doc:"Session handle. Use the session in batches only."`
 	Sequence number `json:"sequence" required:"true" doc:"The caller numbers each session's requests from 1. A repeat has the same number."`
-	Lock     string `json:"lock" doc:"Lock name, for acquire, release, extend, append and delete."`
-	Token    number `json:"token" doc:"Token of the hold, for release, extend, append and delete."`
+	Lock     string `json:"lock" doc:"Lock name, for acquire, release, extend, set_value, append and delete."`
+	Token    number `json:"token" doc:"Token of the hold, for release, extend, set_value, append and delete."`
 
 	Wait      *span  `json:"wait" doc:"For acquire: maximum time to wait; 0 means do not wait. By default, there is no limit."`
 	Mode      mode   `json:"mode" doc:"For acquire: exclusive (default) or shared. A session can have several shared holds of a lock."`
-	Value     string `json:"value" doc:"For acquire: value that lookups and watches show."`
+	Value     string `json:"value" doc:"For acquire and set_value: value that lookups and watches show."`
 	Permits   number `json:"permits" doc:"For acquire: the semaphore's number of permits."`
 	Pool      bool   `json:"pool" doc:"For acquire: take slots of a pool, instead of naming permits. It needs the feature pools."`
 	Weight    number `json:"weight" doc:"For acquire: number of permits or slots to take. Default 1."`
@@ -236,6 +236,9 @@ func (in *requestIn) operation() (*dlmv1.Request, error) {
 		return in.release(in.Lock, uint64(in.Token), 0)
 	case "extend":
 		return renewOf(in.Lock, uint64(in.Token), in.HoldLimit), nil
+	case "set_value":
+		op := &dlmv1.SetValue{Lock: in.Lock, Token: uint64(in.Token), Value: []byte(in.Value)}
+		return &dlmv1.Request{Op: &dlmv1.Request_SetValue{SetValue: op}}, nil
 	case "append":
 		data, err := (&appendIn{Base64: &in.Base64}).data()
 		op := &dlmv1.Append{File: in.File, Lock: in.Lock, Token: uint64(in.Token), Data: data}
@@ -248,7 +251,7 @@ func (in *requestIn) operation() (*dlmv1.Request, error) {
 	case "close":
 		return in.close(in.Holds)
 	}
-	return nil, invalid("op must be acquire, cancel, release, extend, append, delete, renew or close, not %.40q", in.Op)
+	return nil, invalid("op must be acquire, cancel, release, extend, set_value, append, delete, renew or close, not %.40q", in.Op)
 }
 
 // outcomeOf translates an answer. Only the results of acquire and extend carry a token. So a caller

@@ -229,7 +229,7 @@ type statusOut struct {
 	Caller    string `json:"caller,omitempty" doc:"Name under which the caller is authenticated."`
 	QuietMS   uint64 `json:"quiet_ms,omitempty" doc:"How much longer a restored or recovered cluster grants no locks."`
 
-	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover, upgrade_wait, batch, endings, batch_also, batch_delete, pools, named_slots, comparisons and slot_reasons. Servers that lack this field have none of them."`
+	Features []string `json:"features" doc:"Optional features of this server: sequence, poll, value, handover, upgrade_wait, batch, endings, batch_also, batch_delete, batch_value, pools, named_slots, comparisons and slot_reasons. Servers that lack this field have none of them."`
 }
 
 func (h *Handler) status(c *call, _ *empty) (*statusOut, error) {
