@@ -19,38 +19,34 @@ func sickFleet(r *run) {
 	for _, l := range libraries {
 		f.join(r.join(l), forever, 0).untilState("joined")
 	}
-	f.hangOneOfEach(libraries)
+	for _, l := range libraries {
+		f.hangOne(l)
+	}
 	f.breakOneOfEach(libraries)
 	f.joinBesideTheDead(libraries)
 }
 
-// hangOneOfEach requires that revoked work which does not return costs its worker its whole share.
-func (f *fleet) hangOneOfEach(libraries []*library) {
+// hangOne requires that revoked work which does not return costs its worker its whole share. Over HTTP, only a
+// renewal shows a revocation, so that worker's TTL is short.
+func (f *fleet) hangOne(l *library) {
 	r, healthy := f.run, slices.Clone(f.workers)
-	for _, l := range libraries {
-		f.join(r.join(l), forever, 0)
-	}
-	hung, log := f.workers[len(healthy):], f.read()
-	for _, w := range hung {
-		f.afflict(w.text, "hangs")
-		for partition, owner := range log.owners {
-			if owner == w.text {
-				f.write("revoked", w.text, partition, log.tokens[partition])
-				f.revokeNow("/partitions", log.tokens[partition])
-			}
+	w := f.join(r.join(l), r.lease(serviceLease), 0)
+	f.afflict(w.text, "hangs")
+	log := f.read()
+	for partition, owner := range log.owners {
+		if owner == w.text {
+			f.write("revoked", w.text, partition, log.tokens[partition])
+			f.revokeNow("/partitions", log.tokens[partition])
 		}
 	}
 	f.workers = healthy
 	f.untilShared()
-	for _, w := range hung {
-		w.untilState("unwell")
-		r.must(harness, os.Remove(f.file+"."+w.text+".hangs"))
-	}
-	f.workers = slices.Concat(healthy, hung)
+	w.untilState("unwell")
+
+	r.must(harness, os.Remove(f.file+"."+w.text+".hangs"))
+	f.workers = append(f.workers, w)
 	f.untilShared()
-	for _, w := range hung {
-		f.leave(w)
-	}
+	f.leave(w)
 }
 
 // breakOneOfEach requires that workers whose work always fails take their shares, and then return them.
