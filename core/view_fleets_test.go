@@ -216,8 +216,7 @@ func TestFleetNamesACrashLoop(t *testing.T) {
 		f.pass(4)
 	}
 	const good = "app good pid 1 working 0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15"
-	f.shows("0 of 16 unhealthy; app bad died 10 times; app bad silent x5; " + good +
-		"; app bad pid 10 standing_by; app bad pid 11 standing_by")
+	f.shows("0 of 16 unhealthy; app bad died 10 times; app bad silent x5; " + good + "; app bad standing_by x2")
 	f.pass(30)
 	f.shows("0 of 16 unhealthy; app bad died 12 times; " + good)
 	f.pass(600)

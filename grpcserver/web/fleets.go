@@ -29,7 +29,7 @@ type workerCount struct {
 type crashLoop struct {
 	Label   string  `json:"label" doc:"Session label, without the process ID."`
 	Deaths  uint64  `json:"deaths" doc:"Workers that have expired or are silent."`
-	AgeSecs float64 `json:"age_seconds" doc:"Time since the last of them joined."`
+	AgeSecs float64 `json:"age_seconds" doc:"Time since the last worker with that label joined."`
 }
 
 type stoppedFleet struct {
@@ -51,7 +51,7 @@ type fleetWorker struct {
 	Client     string           `json:"client,omitempty" doc:"Authenticated principal that owns the session."`
 	State      string           `json:"state" doc:"As in the fleet's states."`
 	AgeSecs    float64          `json:"age_seconds" doc:"Time since it joined or began to wait. For a leaving worker, since its oldest grant."`
-	Copies     uint64           `json:"copies,omitempty" doc:"The entry stands for this many silent workers whose labels differ only in the process ID."`
+	Copies     uint64           `json:"copies,omitempty" doc:"The entry stands for this many workers, whose labels differ only in the process ID and who may be dead."`
 	Partitions []fleetPartition `json:"partitions" doc:"Its partitions, in ascending order."`
 }
 

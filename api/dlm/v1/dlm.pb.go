@@ -9035,8 +9035,8 @@ type Fleet_Worker struct {
 	Joined uint64 `protobuf:"varint,5,opt,name=joined,proto3" json:"joined,omitempty"`
 	// In ascending order.
 	Partitions []*Fleet_Partition `protobuf:"bytes,6,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// If not 0, the entry stands for this many silent workers whose labels differ only in the process
-	// ID. It has the label without that ID, and the session of the newest.
+	// If not 0, the entry stands for this many workers, whose labels differ only in the process ID
+	// and who may be dead. It has the label without that ID, and the session of the newest.
 	Copies        uint64 `protobuf:"varint,7,opt,name=copies,proto3" json:"copies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9179,7 +9179,7 @@ type Fleet_CrashLoop struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Label  string                 `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
 	Deaths uint64                 `protobuf:"varint,2,opt,name=deaths,proto3" json:"deaths,omitempty"`
-	// The stamp at which the last of them joined.
+	// The stamp at which the last worker with that label joined.
 	LastJoined    uint64 `protobuf:"varint,3,opt,name=last_joined,json=lastJoined,proto3" json:"last_joined,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

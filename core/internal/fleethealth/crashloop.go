@@ -70,6 +70,11 @@ func (j *Judgement) CrashLoops(ended []*dlmv1.EndedHold) (loops []*dlmv1.Fleet_C
 			loops = append(loops, d.loop)
 		}
 	}
+	for _, w := range j.workers { // only now, because a living successor proves no loop
+		if d := byOrigin[originOf(w.Label, w.Who)]; d != nil {
+			d.loop.LastJoined = max(d.loop.LastJoined, w.Since)
+		}
+	}
 	slices.SortStableFunc(loops, func(a, b *dlmv1.Fleet_CrashLoop) int { return cmp.Compare(b.Deaths, a.Deaths) })
 	return loops[:min(len(loops), maxCrashLoops)]
 }

@@ -44,19 +44,31 @@ func (w *worker) needsAttention() bool {
 	return w.state.Sick() || slices.ContainsFunc(w.holds, unhealthy)
 }
 
-// withMergedCopies makes one entry of the dead copies of a crash loop, which would fill a screen.
+// withMergedCopies keeps the dead copies of a crash loop from filling a screen. The silent ones get one
+// entry, and so do the newer ones, which still seem to stand by.
 func withMergedCopies(workers []*worker) (merged []*worker) {
-	entries := map[origin]*worker{}
+	type kind struct {
+		origin
+		state dlmv1.Fleet_WorkerState
+	}
+	hasSilent := map[origin]bool{}
 	for _, w := range workers {
-		if w.state != dlmv1.Fleet_WORKER_STATE_SILENT {
+		if w.state == dlmv1.Fleet_WORKER_STATE_SILENT {
+			hasSilent[originOf(w.Label, w.Who)] = true
+		}
+	}
+	entries := map[kind]*worker{}
+	for _, w := range workers {
+		k := kind{originOf(w.Label, w.Who), w.state}
+		mayBeDead := w.state == dlmv1.Fleet_WORKER_STATE_SILENT || w.state == dlmv1.Fleet_WORKER_STATE_STANDING_BY
+		if !mayBeDead || !hasSilent[k.origin] {
 			merged = append(merged, w)
 			continue
 		}
-		from := originOf(w.Label, w.Who)
-		entry := entries[from]
+		entry := entries[k]
 		if entry == nil {
-			entries[from] = &worker{Party: w.Party, state: w.state, holds: slices.Clone(w.holds)}
-			merged = append(merged, entries[from])
+			entries[k] = &worker{Party: w.Party, state: w.state, holds: slices.Clone(w.holds)}
+			merged = append(merged, entries[k])
 			continue
 		}
 		if w.Since > entry.Since {
