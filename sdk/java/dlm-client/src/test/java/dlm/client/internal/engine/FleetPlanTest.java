@@ -245,6 +245,30 @@ class FleetPlanTest {
     assertEquals(starts, fleet.starts);
   }
 
+  @Property(tries = 50)
+  void aJoinWithoutAnyWatchTakesAnIntervalAndAFifth(
+      @ForAll @IntRange(max = 5000) int firstMillis,
+      @ForAll @IntRange(max = 5000) int secondMillis) {
+    ModelFleet fleet = new ModelFleet(12, false);
+    for (int pause : List.of(firstMillis, secondMillis)) {
+      fleet.add(LATENCY, 0).watchHangs = true;
+      fleet.run(20 * SECOND + pause * MILLISECOND);
+    }
+    fleet.add(LATENCY, 0).watchHangs = true;
+    fleet.run(6500 * MILLISECOND);
+    assertBalanced(fleet);
+  }
+
+  @Example
+  void thePromotionOfASpareMovesOnlyTheLeaversPartition() {
+    ModelFleet fleet = balanced(3, 4);
+    int starts = fleet.starts;
+    fleet.workers.getFirst().leave();
+    fleet.run(20 * SECOND);
+    assertBalanced(fleet);
+    assertEquals(1, fleet.starts - starts);
+  }
+
   @Example
   void aLargeFleetLooksUpLessOften() {
     ModelFleet fleet = balanced(500, 500);

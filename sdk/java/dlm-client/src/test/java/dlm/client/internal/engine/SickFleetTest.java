@@ -91,6 +91,18 @@ class SickFleetTest {
     assertEquals(State.JOINED, broken.status().state());
   }
 
+  @Property(tries = 20)
+  void aWorkerThatRecoversWithinATtlKeepsItsShare(
+      @ForAll @IntRange(min = 1, max = 10) int seconds) {
+    ModelFleet fleet = balanced(6, 2);
+    int starts = fleet.starts;
+    fleet.workers.getFirst().setBroken(true);
+    fleet.run(seconds * SECOND);
+    fleet.workers.getFirst().setBroken(false);
+    fleet.run(3 * TTL);
+    assertEquals(starts, fleet.starts);
+  }
+
   @Property(tries = 60)
   void everybodysFailureMovesNothing(
       @ForAll @IntRange(min = 1, max = 150) int partitions,
