@@ -15,7 +15,7 @@ from concurrent.futures import Future
 from typing import Any
 from unittest import mock
 
-from harness import FEATURES, Server, dead_address, eventually
+from harness import Server, dead_address, eventually
 from oidc import Site
 
 import dlm
@@ -235,7 +235,6 @@ class Threads(unittest.TestCase):
         self.fake.lose(self.partitions, slot=1)
         self.assertRaisesRegex(dlm.LockLost, "expire", hold.check)
 
-    @unittest.skipUnless("batch_value" in FEATURES, "the server's batches cannot set a value")
     def test_work_that_hangs_in_a_move_is_shown_and_can_be_revoked(self) -> None:
         self.on_server = True
         self.join("a", 2, grace=0, ttl=12)
