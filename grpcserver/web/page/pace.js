@@ -18,9 +18,3 @@ export function listPause(view, searching, tookMs, overview) {
   const forLocks = view === "locks" ? 1.2 * (overview?.counts.locks ?? 0) : 0;
   return Math.max(forLocks, 10 * tookMs);
 }
-
-/**
- * A fleet of 10,000 partitions takes a megabyte.
- * @param {number} tookMs
- */
-export const fleetPause = (tookMs) => 10 * tookMs;

@@ -21,7 +21,7 @@ import { lists, overviewList } from "./lists.js";
 import { drawRows, drawToolbar, queryOf } from "./listview.js";
 import { lockLoader } from "./lockview.js";
 import { attention, overviewRows } from "./overview.js";
-import { fleetPause, listPause, sessionPause } from "./pace.js";
+import { listPause, sessionPause } from "./pace.js";
 import { currentRoute } from "./route.js";
 import { drawSearch, setUpSearch } from "./search.js";
 import { loadSession } from "./sessionview.js";
@@ -113,7 +113,7 @@ function loadDetail() {
   openSheet(name);
   const pace = () => sessionPause(overview.data);
   if (kind === "session") detail.start(() => loadSession(name), pace);
-  else if (kind === "fleet") detail.start(() => loadFleet(name), fleetPause);
+  else if (kind === "fleet") detail.start(() => loadFleet(name));
   else detail.start(lockLoader(name));
 }
 
