@@ -15,6 +15,9 @@ import (
 // one dies.
 func sickFleet(r *run) {
 	libraries := r.librariesWith(hasFleets | hasFleetHealth)
+	if *releasedServers != "" { // a batch of 0.12 cannot set a value
+		libraries = append(r.librariesWith(hasFleetHealth|speaksStream), r.reference)
+	}
 	f := r.fleet("orders", 6*len(libraries))
 	for _, l := range libraries {
 		f.join(r.join(l), forever, 0).untilState("joined")
