@@ -13,17 +13,19 @@ import (
 func (w *worker) startMonitor() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var goroutines sync.WaitGroup
-	goroutines.Go(func() {
-		for sleep(ctx, fleet.Pause); ctx.Err() == nil; sleep(ctx, fleet.Pause) {
-			var changes []fleet.Change[partitionHold]
-			w.locked(func(now time.Duration) {
-				w.checkContact(now)
-				w.checkHealth(now)
-				changes = w.work.Changes(now)
-			})
-			for _, change := range changes {
-				goroutines.Go(func() { w.publish(ctx, change) })
+	eachSecond := func(f func()) {
+		goroutines.Go(func() {
+			for sleep(ctx, fleet.Pause); ctx.Err() == nil; sleep(ctx, fleet.Pause) {
+				f()
 			}
+		})
+	}
+	eachSecond(func() {
+		w.locked(w.checkContact)
+		w.locked(w.checkHealth)
+	})
+	eachSecond(func() {
+		for w.publish(ctx) == fleet.MaxWaiting { // more may be due
 		}
 	})
 	return func() {
@@ -67,7 +69,22 @@ func (w *worker) checkHealth(now time.Duration) {
 	}
 }
 
-func (w *worker) publish(ctx context.Context, change fleet.Change[partitionHold]) {
-	err := change.Entry.Hold.lock.SetValue(ctx, []byte(change.Value))
-	w.locked(func(time.Duration) { w.work.Changed(change, err) })
+// publish sets the next of the partitions' values that have changed, and returns how many it has set.
+func (w *worker) publish(ctx context.Context) (done int) {
+	var changes []fleet.Change[partitionHold]
+	w.locked(func(now time.Duration) { changes = w.work.Changes(now) })
+	var requests sync.WaitGroup
+	for _, change := range changes {
+		requests.Go(func() {
+			if change.Entry.Hold.lock.SetValue(ctx, []byte(change.Value)) != nil {
+				return
+			}
+			w.locked(func(time.Duration) {
+				change.Done()
+				done++
+			})
+		})
+	}
+	requests.Wait()
+	return done
 }

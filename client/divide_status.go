@@ -36,7 +36,8 @@ type PartitionState string
 const (
 	// PartitionRunning includes the pause after the work has returned without an error.
 	PartitionRunning = PartitionState(fleet.Running)
-	// PartitionFailing lasts from an error until the work returns without one, or has run for a TTL.
+	// PartitionFailing lasts from an error until the work returns without one, or has run for a TTL,
+	// and for twice as long as it took to fail, up to 150 s.
 	PartitionFailing = PartitionState(fleet.Failing)
 	// PartitionStopping means that the work was told to stop.
 	PartitionStopping = PartitionState(fleet.Stopping)

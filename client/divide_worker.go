@@ -111,12 +111,7 @@ func (w *worker) join(ctx context.Context) error {
 		value.Health = w.health
 		w.contact.Asks(now)
 	})
-	s, err := w.c.Session(ctx)
-	w.locked(func(time.Duration) { w.contact.Answered(err) })
-	if err != nil {
-		return err
-	}
-	lock, err := s.Lock(ctx, w.name+fleetvalue.MembersSuffix, w.permit(Shared()), Value(value.Bytes()))
+	lock, err := w.acquireMembership(ctx, value)
 	if err != nil {
 		w.locked(func(now time.Duration) { w.contact.Refused(now, err) })
 		return err
@@ -125,6 +120,15 @@ func (w *worker) join(ctx context.Context) error {
 		w.newMembership(ctx, lock, value).serve()
 		return nil
 	})
+}
+
+func (w *worker) acquireMembership(ctx context.Context, value fleetvalue.Member) (*Lock, error) {
+	s, err := w.c.Session(ctx)
+	if err != nil {
+		return nil, err
+	}
+	w.locked(w.contact.Joins)
+	return s.Lock(ctx, w.name+fleetvalue.MembersSuffix, w.permit(Shared()), Value(value.Bytes()))
 }
 
 // permit returns the option for one permit of either of the fleet's locks, or the given one without n.

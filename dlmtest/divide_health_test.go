@@ -86,6 +86,7 @@ func TestWorkerKnowsAndLogsItsState(t *testing.T) {
 		}
 
 		joinFleet(t, spare, 1)
+		time.Sleep(time.Second)
 		wantState(t, spare, client.WorkerStandingBy)
 		server.Cut()
 		time.Sleep(20 * time.Second)

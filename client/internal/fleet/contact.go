@@ -19,12 +19,14 @@ var errUnanswered = errors.New("the cluster has not answered")
 
 // Contact decides whether a worker is cut off, and when to log that. The zero value is cut off.
 type Contact struct {
-	answered bool // at least once
-	asking   bool
-	askedAt  time.Duration
-	failure  error // of the latest request
+	reached bool // a lookup was answered
+	asking  bool
+	askedAt time.Duration
 
-	refusal   error // of the latest join
+	joining  bool
+	joinedAt time.Duration // when the latest join was sent
+
+	refusal   error // of the latest join, or of its session
 	refusedAt time.Duration
 
 	isOut  bool // at the latest call of Report
@@ -35,26 +37,28 @@ type Contact struct {
 // Asks records the start of a request that a working cluster answers at once.
 func (c *Contact) Asks(now time.Duration) { c.asking, c.askedAt = true, now }
 
-// Answered records the end of that request.
-func (c *Contact) Answered(err error) {
-	c.asking, c.failure = false, err
-	c.answered = c.answered || err == nil
-}
+// Answered records the end of a member's request. A refusal is an answer too.
+func (c *Contact) Answered() { c.asking, c.reached = false, true }
+
+// Joins records that the worker has a session, and has sent its join. Unless a refusal follows within a
+// pause, it waits in the queue.
+func (c *Contact) Joins(now time.Duration) { c.asking, c.joining, c.joinedAt = false, true, now }
 
 // Refused records that a join has failed. The next one may wait in the queue, and then has no result that
 // could end the outage. So a refusal counts only until that join would have been refused too.
-func (c *Contact) Refused(now time.Duration, err error) { c.refusal, c.refusedAt = err, now }
+func (c *Contact) Refused(now time.Duration, err error) {
+	c.joining, c.refusal, c.refusedAt = false, err, now
+}
 
 // Outage returns why the worker is cut off, or nil. disconnected is why its client has no connection.
 func (c *Contact) Outage(now time.Duration, disconnected error) error {
+	isQueued := c.joining && now >= c.joinedAt+Pause
 	switch {
 	case disconnected != nil:
 		return disconnected
-	case c.failure != nil:
-		return c.failure
 	case c.refusal != nil && now < c.refusedAt+refusalLasts:
 		return c.refusal
-	case !c.answered || c.asking && now >= c.askedAt+patience:
+	case !c.reached && !isQueued, c.asking && now >= c.askedAt+patience:
 		return errUnanswered
 	}
 	return nil

@@ -41,6 +41,10 @@ func TestLookupTimes(t *testing.T) {
 
 	l.End(35000*ms, Result{Members: 3, Waits: true})
 	beginAt(36000 * ms)
+
+	l.Changed()
+	l.End(36000*ms, Result{Members: 1000})
+	beginAt(37000 * ms)
 }
 
 func wantClaims(t *testing.T, got []Claim, want ...Claim) {

@@ -50,7 +50,7 @@ func (l *Lookups) Next() (at time.Duration, ok bool) {
 	case l.result.Members == 0:
 		return l.ended + unwatchedInterval, true
 	case l.changed:
-		return l.began + LookupGap, true
+		return l.began + interval(l.result.Members)/20, true // LookupGap, unless the fleet is large
 	case l.Unwatched > 0:
 		return l.ended + unwatchedInterval, true
 	case l.result.Waits: // the watch may hang

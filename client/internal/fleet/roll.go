@@ -65,6 +65,7 @@ func (r *Roll) Call(
 		r.due, r.next = newest, 0
 	} else {
 		r.advance(now, newest, len(members))
+		r.due = min(r.due, newest) // the others need not have seen a member that has left
 		result.Waits = r.due < newest
 	}
 	if slices.ContainsFunc(members, r.isSilent) {

@@ -74,6 +74,11 @@ func TestRollCall(t *testing.T) {
 			{0, "", []string{"seen=2"}, "6 2"},
 			{1, "", []string{"revoked", "seen=0"}, "6 3"},
 		},
+		"nobody has to see a member that has left": {
+			{0, "", []string{"seen=2"}, "6 2"},
+			{1, "", []string{"seen=2", "seen=3", "seen=4"}, "6 2"},
+			{7, "", []string{"seen=3", "seen=0"}, "6 2"},
+		},
 		"an unwell member gives up its share although an answer is missing": {
 			{0, "", []string{"seen=2"}, "6 2"},
 			{1, hung, []string{"seen=2", "seen=3"}, "0 2"},
@@ -84,12 +89,13 @@ func TestRollCall(t *testing.T) {
 			{0, hung, []string{"", "seen=3"}, "4 3"},
 		},
 	} {
-		roll := Roll{Own: 1}
+		roll, newest := Roll{Own: 1}, uint64(0)
 		for i, l := range lookups {
 			members := holders(append([]string{"seen=0"}, l.others...)...)
 			result, _ := roll.Call(time.Duration(l.second)*time.Second, 12, members, l.health)
+			newest = max(newest, uint64(len(members)))
 			got := fmt.Sprint(result.Share, result.Witness)
-			if got != l.want || result.Answer != (fleetvalue.Member{Seen: uint64(len(members)), Health: l.health}) {
+			if got != l.want || result.Answer != (fleetvalue.Member{Seen: newest, Health: l.health}) {
 				t.Errorf("%s, lookup %d: got %q with the answer %+v, want %q", name, i, got, result.Answer, l.want)
 			}
 		}

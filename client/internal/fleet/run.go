@@ -29,13 +29,13 @@ type Run struct {
 
 	failures    int // in the present series
 	first, last time.Duration
+	lasted      time.Duration // the latest call that has failed
 
 	stopped bool
 	abortAt time.Duration // once it is stopped
 	lost    bool
 
-	published  string
-	publishing bool
+	published string
 }
 
 // Waits records that earlier work on the partition is still running.
@@ -56,7 +56,7 @@ func (r *Run) Returned(now time.Duration, err error) (pause time.Duration) {
 		r.first = now
 	}
 	r.failures++
-	r.last, r.LastError = now, err
+	r.last, r.lasted, r.LastError = now, now-r.since, err
 	const mostDoublings = 20 // beyond the longest TTL
 	return min(Pause<<min(r.failures-1, mostDoublings), r.TTL/4)
 }
@@ -74,9 +74,13 @@ func (r *Run) Lost(now time.Duration) {
 	r.lost, r.abortAt = true, min(r.abortAt, now)
 }
 
-// series returns the number of failures in the present series, which ends once the work has run for a TTL.
+// slowestFailure covers the two minutes after which Linux gives up connecting.
+const slowestFailure = 150 * time.Second
+
+// series returns the number of failures in the present series. That ends once the work has run for a TTL, and
+// for longer than it can take to fail: a connection pool may need 30 s to report that its database is down.
 func (r *Run) series(now time.Duration) int {
-	if r.running && now-r.since >= r.TTL {
+	if r.running && now-r.since >= max(r.TTL, min(2*r.lasted, slowestFailure)) {
 		return 0
 	}
 	return r.failures
@@ -89,7 +93,7 @@ func (r *Run) isOverdue(now time.Duration) bool {
 }
 
 func (r *Run) keepsFailing(now time.Duration) bool {
-	return r.series(now) > 0 && r.last-r.first >= r.TTL
+	return r.series(now) > 2 && r.last-r.first >= r.TTL
 }
 
 // State returns the state at a time.

@@ -15,8 +15,7 @@ const unwellTTLs = 4
 // Work has the runs of a worker, each with the caller's hold H, and judges the worker's health by them.
 // It outlasts the worker's memberships. The zero value is healthy.
 type Work[H any] struct {
-	entries    list.List // of *Entry[H]
-	publishing int
+	entries list.List // of *Entry[H]
 
 	witness uint64
 	// alone is true while all work fails, and the witness's does not. That began at aloneSince.
@@ -125,28 +124,19 @@ type Change[H any] struct {
 	Value string
 }
 
-// Changes returns the values to set now. The caller must call [Work.Changed] for each.
+// Changes returns the next values to set. The caller must have ended all earlier changes, and calls
+// [Change.Done] for each that succeeds.
 func (w *Work[H]) Changes(now time.Duration) (changes []Change[H]) {
 	for e := range w.All() {
-		if w.publishing == MaxWaiting {
+		if len(changes) == MaxWaiting {
 			break
 		}
-		value := e.value(now)
-		if value == e.published || e.publishing || e.lost {
-			continue
+		if value := e.value(now); value != e.published && !e.lost {
+			changes = append(changes, Change[H]{e, value})
 		}
-		e.publishing = true
-		w.publishing++
-		changes = append(changes, Change[H]{e, value})
 	}
 	return changes
 }
 
-// Changed records the result of a change. Changes returns one that has failed again.
-func (w *Work[H]) Changed(c Change[H], err error) {
-	c.Entry.publishing = false
-	w.publishing--
-	if err == nil {
-		c.Entry.published = c.Value
-	}
-}
+// Done records that the hold has the value.
+func (c Change[H]) Done() { c.Entry.published = c.Value }

@@ -32,6 +32,26 @@ func TestBackoffDoublesUpToAQuarterOfTheTTL(t *testing.T) {
 	}
 }
 
+func TestSlowFailuresFormASeries(t *testing.T) {
+	for _, timeout := range []time.Duration{ttl, 127 * sec} {
+		r := Run{TTL: ttl}
+		now := time.Duration(0)
+		for i, lasts := range []time.Duration{time.Hour, timeout, timeout} {
+			r.Called(now)
+			now += lasts
+			now += r.Returned(now, errDown)
+			if r.keepsFailing(now) != (i == 2) {
+				t.Errorf("timeout %v, failure %d: keepsFailing is %t", timeout, i+1, r.keepsFailing(now))
+			}
+		}
+		r.Called(now)
+		end := now + min(2*timeout, 150*sec)
+		if r.State(end-1) != Failing || r.State(end) != Running {
+			t.Errorf("timeout %v: the run is %s, and then %s", timeout, r.State(end-1), r.State(end))
+		}
+	}
+}
+
 // unwellAt returns the second at which a worker becomes unwell, or 0. Each partition fails once a second until
 // the second that failsUntil has for it, and then runs.
 func unwellAt(failsUntil []int, witness func(second int) uint64) int {
@@ -103,12 +123,11 @@ func TestChangesAreBoundedAndRepeated(t *testing.T) {
 		e.Stopped(0)
 	}
 	first := w.Changes(time.Hour)
-	if len(first) != MaxWaiting || len(w.Changes(time.Hour)) != 0 {
-		t.Fatalf("%d changes begin, or more follow at once", len(first))
+	if len(first) != MaxWaiting {
+		t.Fatalf("%d changes begin", len(first))
 	}
-	w.Changed(first[0], errDown)
 	for _, c := range first[1:] {
-		w.Changed(c, nil)
+		c.Done()
 	}
 	var got []int
 	for _, c := range w.Changes(time.Hour) {

@@ -269,11 +269,12 @@ class Decisions(unittest.TestCase):
         share, _ = share_with(1)
         share.on_grant("a", 0, 20, 0)
         now, pauses, error = 0.0, [], OSError()
-        for lasts, result in [(0, error)] * 5 + [(20, error), (0, error), (0, None), (0, error)]:
+        slow = [(0, error), (20, error), (39, error), (78, error), (149, error), (150, error)]
+        for lasts, result in [(0, error)] * 5 + [(20, error), (0, error), (0, None), *slow]:
             share.on_return(0, result, now := now + lasts)
             pauses.append(share.advance(now) - now)
             share.advance(now := now + pauses[-1])
-        self.assertEqual(pauses, [1, 2, 4, 5, 5, 1, 2, 1, 1])
+        self.assertEqual(pauses, [1, 2, 4, 5, 5, 1, 2, 1, 1, 1, 2, 1, 2, 1])
 
     def test_lookup_says_nothing_about_a_later_grant(self) -> None:
         share, effects = share_with(2)

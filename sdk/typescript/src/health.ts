@@ -3,11 +3,20 @@
 import type { Condition } from "./rollcall.js";
 
 const UNWELL_TTLS = 4;
+const SLOWEST_FAILURE = 150_000; // covers the two minutes after which Linux gives up connecting
 
 /** The failures since a partition's work was last seen to be healthy. */
 interface Series {
   readonly began: number;
   failures: number;
+}
+
+/**
+ * Returns for how long work must run to end its series, if its last run has failed after `lasted`.
+ * A connection pool may need 30 s to report that its database is down.
+ */
+export function recoveryTime(ttl: number, lasted: number): number {
+  return Math.max(ttl, Math.min(2 * lasted, SLOWEST_FAILURE));
 }
 
 export class Health {
@@ -16,7 +25,7 @@ export class Health {
   /** The worker's partitions, without those whose work has to stop. Each of the next three is a subset. */
   readonly #series = new Map<number, Series | undefined>();
   readonly #repeating = new Set<number>(); // with at least two failures
-  readonly #lasting = new Set<number>(); // with failures a TTL apart
+  readonly #lasting = new Set<number>(); // with at least three, which span a TTL
   readonly #failedAgain = new Set<number>(); // a TTL after the suspicion began
   #witness?: bigint;
   #suspectSince = Infinity; // since when all its work has failed beside that witness
@@ -74,7 +83,7 @@ export class Health {
     this.#series.set(partition, series);
     series.failures++;
     if (series.failures >= 2) this.#repeating.add(partition);
-    if (now >= series.began + ttl) this.#lasting.add(partition);
+    if (series.failures >= 3 && now >= series.began + ttl) this.#lasting.add(partition);
     // Work that has recovered after everybody's failure keeps its series for a TTL, but does not fail again.
     if (now >= this.#suspectSince + ttl) this.#failedAgain.add(partition);
     if (this.#hasAll(this.#failedAgain, 2)) {

@@ -7,7 +7,6 @@
 import { type Condition, isUnwell, memberValue, type Peer, RollCall } from "./rollcall.js";
 import { PAUSE, Share, type ShareEffects } from "./share.js";
 
-const LOOKUP_GAP = 250;
 const LEAST_INTERVAL = 5000; // a watch can hang
 const INTERVAL_PER_MEMBER = 20; // each lookup lists them all
 
@@ -58,7 +57,7 @@ export class Lookups {
   next(watched: boolean): number {
     if (this.#running) return Infinity;
     if (this.#failed) return this.#ended + PAUSE;
-    if (this.#changed) return this.#began + LOOKUP_GAP;
+    if (this.#changed) return this.#began + this.interval / 20;
     if (!watched) return this.#ended + PAUSE;
     return this.#ended + (this.hurried ? this.interval / 5 : this.interval);
   }

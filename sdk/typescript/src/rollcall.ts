@@ -65,6 +65,7 @@ export class RollCall {
     const allAnswered = members.every((member) => member.token === this.own || hasSeen(member, newest));
     if (allAnswered) [this.#due, this.#next] = [newest, undefined];
     else this.#awaitAnswers(newest, patience, now);
+    if (this.#due > newest) this.#due = newest; // the others need not have seen a member that has left
     this.waits = this.#due < newest;
     const counted = this.#countedOf(members);
     const share = shareOf(partitions, counted, this.own);

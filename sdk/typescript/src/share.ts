@@ -8,7 +8,7 @@
  * It waits only while work under an earlier hold runs. It is released once it is given up and its work has returned.
  */
 
-import { Health } from "./health.js";
+import { Health, recoveryTime } from "./health.js";
 import type { PartitionState } from "./status.js";
 
 export const PAUSE = 1000; // before anything that has ended or failed is repeated
@@ -39,6 +39,9 @@ export interface Partition<H> {
   readonly serial: number;
   readonly ttl: number;
   phase: "waiting" | "running" | "pausing" | "stopping" | "aborted" | "overdue";
+  /** When its latest run began, and how long the latest failed one lasted. */
+  started: number;
+  lasted: number;
   lost: boolean;
   value: "" | "failing" | "hung";
   lastError?: unknown;
@@ -81,7 +84,7 @@ export class Share<H> {
     if (!this.#waiting.delete(hold)) return; // the grant has raced with the cancellation
     const earlier = this.#held.get(number) ?? this.#working.get(number);
     if (earlier) this.#lose(earlier, now); // its hold may have ended unnoticed
-    const partition: Partition<H> = { number, hold, serial: this.grants++, ttl, phase: "waiting", lost: false, value: "" };
+    const partition: Partition<H> = { number, hold, serial: this.grants++, ttl, phase: "waiting", started: now, lasted: 0, lost: false, value: "" };
     this.#held.set(number, partition);
     this.#byHold.set(hold, partition);
     this.health.onHealthy(number, now);
@@ -146,14 +149,17 @@ export class Share<H> {
     const { number, hold, ttl } = partition;
     this.#enter(partition, "running");
     this.#working.set(number, partition);
+    partition.started = now;
     this.effects.startWork(number, hold);
-    if (this.health.failures(number) > 0) partition.cancelTimer = this.effects.at(now + ttl, false, (later) => this.#endSeries(partition, later));
+    if (this.health.failures(number) === 0) return;
+    partition.cancelTimer = this.effects.at(now + recoveryTime(ttl, partition.lasted), false, (later) => this.#endSeries(partition, later));
   }
 
   #pause(partition: Partition<H>, now: number, failure?: { error: unknown }): void {
     const { number, ttl } = partition;
     if (failure) {
       partition.lastError = failure.error;
+      partition.lasted = now - partition.started;
       this.health.onFailure(number, ttl, now);
       if (this.health.keepsFailing(number)) this.#setValue(partition, "failing");
     } else {

@@ -13,7 +13,7 @@ export type WorkerState = "stopped" | "cut_off" | "unwell" | "standing_by" | "jo
 
 /**
  * - "running": also in the pause after the work has returned without an error.
- * - "failing": the work has thrown, and has since neither returned without an error nor run for a TTL.
+ * - "failing": the work has thrown, and has since neither returned without an error nor run for long.
  * - "stopping": its signal has aborted.
  * - "hung": it has not returned one more grace, and at least 1 s, after `ioSignal` aborted.
  * - "waiting": work under an earlier hold of the partition still runs.

@@ -295,6 +295,17 @@ test("the pause after a failure doubles up to a quarter of the TTL", () => {
   assert.deepEqual(pauses, [1000, 2000, 4000, 7500, 7500, 1000, 1000]);
 });
 
+test("work that is slow to fail must run for twice as long to end its series", () => {
+  for (const [lasted, recovery] of [[0, TTL], [TTL, 2 * TTL], [3_600_000, 150_000]]) {
+    const { share, timers } = recorded(1);
+    share.onGrant("a", 0, TTL, 0);
+    share.onReturn(0, lasted, { error: "failed" });
+    const pause = timers.at(-1);
+    pause.ring();
+    assert.equal(timers.at(-1).moment - pause.moment, recovery);
+  }
+});
+
 test("the oldest members get the remainder", () => {
   const tokens = [9n, 20n, 30n];
   const shares = tokens.map((own) => {

@@ -24,7 +24,7 @@ def value_of(partition: Partition[Any]) -> str:
     if partition.overdue:
         return "hung"
     has_lasted = partition.last_failure >= partition.first_failure + partition.ttl
-    return "failing" if partition.failures and has_lasted else ""
+    return "failing" if partition.failures > 2 and has_lasted else ""
 
 
 class Health[H]:

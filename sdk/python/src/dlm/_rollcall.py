@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from ._health import UNWELL, WORK_FAILING
 from ._share import PAUSE
 
-_LOOKUP_GAP = 0.25
+_GAPS_IN_INTERVAL = 20  # so many more lookups, at most, after changes
 _WATCHED_INTERVAL = 5.0  # a watch can hang
 _INTERVAL_PER_MEMBER = 0.02  # each lookup lists them all
 _UNWATCHED_INTERVAL = 1.0
@@ -94,6 +94,7 @@ class RollCall:
             self._next, self._next_due_at = newest, now + patience
         elif now >= self._next_due_at:
             self._due, self._next, self._next_due_at = self._next, newest, now + patience
+        self._due = min(self._due, newest)  # the others need not have seen a member that has left
 
     def _counted(self, members: list[Peer]) -> list[Peer]:
         """Beside a silent member, those that are too new to tell may be further copies in a crash loop."""
@@ -128,7 +129,7 @@ class Lookups:
         if self._members is None:
             return self._ended + PAUSE
         if self._changed:
-            return self._began + _LOOKUP_GAP
+            return self._began + _interval(self._members) / _GAPS_IN_INTERVAL
         if not watched:
             return self._ended + _UNWATCHED_INTERVAL
         return self._ended + _interval(self._members) / (_HURRY if self._awaits_answers else 1)

@@ -14,6 +14,7 @@ from typing import Protocol
 PAUSE = 1.0  # before anything that has ended or failed is repeated
 MOST_WAITING = 64  # acquires, so that the session's window has room for the application's own
 
+_SLOWEST_FAILURE = 150.0  # covers the two minutes after which Linux gives up connecting
 _MOST_DOUBLINGS = 32  # of a pause; any TTL caps it earlier
 
 
@@ -29,6 +30,7 @@ class Partition[H]:
     failures: int = 0  # in the present series
     first_failure: float = math.inf
     last_failure: float = -math.inf
+    lasted: float = 0.0  # the latest run that has failed
     last_error: BaseException | None = None
     stopping: bool = False
     lost: bool = False
@@ -36,13 +38,14 @@ class Partition[H]:
     overdue: bool = False  # as of the last check of the health
 
     def end_series_if_recovered(self, now: float) -> None:
-        if now >= self.started + self.ttl:
+        """Work can be slow to fail: a connection pool may need 30 s to report that its database is down."""
+        if now >= self.started + max(self.ttl, min(2 * self.lasted, _SLOWEST_FAILURE)):
             self.failures = 0
 
     def count_result(self, error: BaseException | None, now: float) -> float:
         """Returns the pause before its work is repeated."""
         self.end_series_if_recovered(now)
-        self.started = math.inf
+        lasted, self.started = now - self.started, math.inf
         if error is None:
             self.failures = 0
             return PAUSE
@@ -50,7 +53,7 @@ class Partition[H]:
             self.first_failure = now
         pause = PAUSE * 2.0 ** min(self.failures, _MOST_DOUBLINGS)
         self.failures += 1
-        self.last_failure, self.last_error = now, error
+        self.last_failure, self.lasted, self.last_error = now, lasted, error
         return min(pause, self.ttl / 4)
 
 

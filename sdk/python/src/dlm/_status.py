@@ -12,7 +12,7 @@ class PartitionStatus:
     """A partition of a worker. Only a slot of a named pool has a `name`. Its `state` is one of:
 
     running: also in the pause after the work has returned without an error.
-    failing: the work has raised, and has since neither returned nor run for a TTL.
+    failing: the work has raised, and has since neither returned nor run for long.
     stopping: the work has been told to return.
     hung: it has not returned a grace after its abort.
     waiting: work under an earlier hold of this partition has not returned.

@@ -17,7 +17,7 @@ public record PartitionStatus(
   public enum State {
     /** It runs, or has returned without an error and will start again. */
     RUNNING,
-    /** It has failed, and since then has neither returned without an error nor run for a TTL. */
+    /** It has failed, and since then has neither returned without an error nor run for long. */
     FAILING,
     /** It was told to stop. */
     STOPPING,

@@ -10,7 +10,6 @@ import java.util.Set;
 
 /** Decides when a member looks up its fleet, and keeps the watches that announce changes. */
 public final class FleetLookups {
-  private static final long LEAST_GAP = 250 * MILLISECOND;
   private static final long LEAST_INTERVAL = 5 * SECOND;
 
   /** Keeps the server's cost at rest linear in the number of members. */
@@ -95,7 +94,7 @@ public final class FleetLookups {
   void begin(long now) {
     inFlight = true;
     outdated = false;
-    earliest = now + LEAST_GAP;
+    earliest = now + interval / 20;
     actions.lookUp();
     for (FleetLock lock : locks) {
       if (watched.add(lock)) {

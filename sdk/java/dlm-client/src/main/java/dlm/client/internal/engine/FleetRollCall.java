@@ -62,6 +62,7 @@ final class FleetRollCall {
       next = newest;
       nextFrom = now + answerTime;
     }
+    due = Math.min(due, newest); // the others need not have seen a member that has left
     waits = due < newest;
 
     List<FleetMember> counted = counted(others);
