@@ -58,7 +58,7 @@ export class Signals {
 
   stop(): void {
     const { number } = slotOf(this.hold);
-    this.#handover = new LockLostError(`partition ${number} of "${this.lock.name}" is being handed over`, "handed_over");
+    this.#handover ??= new LockLostError(`partition ${number} of "${this.lock.name}" is being handed over`, "handed_over");
     soon(this.#notify);
   }
 
@@ -66,6 +66,13 @@ export class Signals {
   abort(): void {
     this.#aborted = true;
     soon(this.#notify);
+  }
+
+  /** Resolves when both signals have aborted. Work that has returned may have left streams that are tied to them. */
+  end(): Promise<void> {
+    this.stop();
+    this.abort();
+    return new Promise((resolve) => soon(resolve));
   }
 
   /** Reports whether an error of the work only says that a signal has aborted. Node wraps the reason in an AbortError. */

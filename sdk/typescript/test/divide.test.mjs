@@ -269,6 +269,24 @@ test("on a server that cannot change values, workers have none, and still divide
   await Promise.all([a.leave(), b.leave()]);
 });
 
+for (const when of ["within the grace", "before the leave"]) {
+  test(`both signals abort before the release of work that returns ${when}`, async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] }); // so the pause lasts
+    const [fake, controller, aborts] = [new Fake(), new AbortController(), []];
+    const call = fake.client("a").divide("streams", { partitions: 2, graceMs: 600_000, signal: controller.signal }, async (_, lock) => {
+      for (const signal of [lock.signal, lock.ioSignal]) {
+        signal.addEventListener("abort", () => aborts.push([signal.reason.reason, fake.holders("streams/partitions").length]));
+      }
+      if (when === "within the grace") await once(lock.signal, "abort");
+    });
+    await nextTurn();
+    controller.abort();
+    await call;
+    assert.deepEqual(aborts, Array(4).fill(["handed_over", 2]));
+    assert.deepEqual(fake.holders("streams/partitions"), []);
+  });
+}
+
 test("outside a fleet, the signal for I/O is the lock's signal", async () => {
   const client = new Fake().client();
   for (const lock of [await client.acquire("a"), await client.acquireAll(["b", "c"])]) assert.equal(lock.ioSignal, lock.signal);
