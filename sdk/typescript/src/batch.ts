@@ -74,7 +74,7 @@ export class Window {
   readonly laneShare: number;
   /** How many releases fit into a batch of acquires. */
   readonly mostDelayed: number;
-  /** Whether its server can change the value of a hold in a batch. One of 0.12 cannot. */
+  /** Whether the leader that opened it could change the value of a hold in a batch. One of 0.12 cannot. */
   readonly setsValues: boolean;
   readonly unanswered = new Set<number>();
   closing = false;

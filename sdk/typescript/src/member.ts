@@ -10,6 +10,8 @@ import { PAUSE, Share, type ShareEffects } from "./share.js";
 const LEAST_INTERVAL = 5000; // a watch can hang
 const INTERVAL_PER_MEMBER = 20; // each lookup lists them all
 
+export const REFUSAL_PAUSE = 60_000; // before a value that a leader of 0.12 has refused is sent again
+
 export interface Effects<H> extends ShareEffects<H> {
   /** Begins the acquire of a membership. `onJoin` follows, unless the member resigns. */
   join(value: string): H;
@@ -71,6 +73,8 @@ interface Term {
   readonly lookups: Lookups;
   /** The share's, when the latest lookup began. */
   grants: number;
+  /** Until then, its latest value stands refused, and no other is on its way. */
+  refusedUntil: number;
 }
 
 /** Call `advance` after each event and timer, also of its share, and at the moment that it returns. */
@@ -81,6 +85,7 @@ export class Member<H> {
   #term?: Term;
   #condition: Condition = "";
   #joinsAt = -Infinity;
+  #joinsWithoutValue = false;
   #madeRoomAt = -Infinity;
 
   constructor(
@@ -91,7 +96,14 @@ export class Member<H> {
   }
 
   onJoin(token: bigint, ttl: number): void {
-    this.#term = { token, ttl, rollCall: new RollCall(token), lookups: new Lookups(), grants: 0 };
+    this.#term = { token, ttl, rollCall: new RollCall(token), lookups: new Lookups(), grants: 0, refusedUntil: -Infinity };
+    this.#joinsWithoutValue = false;
+  }
+
+  /** The leader has refused the membership's value. The next lookup shows whether it has an earlier one. */
+  onRefusal(now: number): void {
+    this.#term!.refusedUntil = now + REFUSAL_PAUSE;
+    this.onChange();
   }
 
   onChange(): void {
@@ -102,10 +114,15 @@ export class Member<H> {
   onLookup(view: View | undefined, now: number): void {
     const term = this.#term!;
     term.lookups.onEnd(now, view?.members.length);
-    if (!view?.members.some(({ token }) => token === term.token)) return;
+    const own = view?.members.find(({ token }) => token === term.token);
+    if (!view || !own) return;
+    if (own.seen !== undefined && now < term.refusedUntil) {
+      this.#joinsWithoutValue = true; // one that cannot change would stall every roll call
+      return this.resign(now);
+    }
     const condition = this.share.health.condition(now);
     // On a server of 0.12 it has no value, and so counts as a worker of 0.12 for itself too.
-    const members = view.members.map((peer) => (peer.token === term.token && peer.seen !== undefined ? { ...peer, condition } : peer));
+    const members = view.members.map((peer) => (peer === own && peer.seen !== undefined ? { ...peer, condition } : peer));
     if (view.hasWaiters && now >= this.#madeRoomAt + term.ttl && members.every((peer) => isUnwell(peer.condition))) {
       this.#madeRoomAt = now;
       return this.resign(now);
@@ -146,7 +163,7 @@ export class Member<H> {
   #join(now: number): number {
     if (this.#membership) return Infinity;
     if (now < this.#joinsAt) return this.#joinsAt;
-    this.#value = memberValue(0n, this.#condition);
+    this.#value = this.#joinsWithoutValue ? "" : memberValue(0n, this.#condition);
     this.#membership = this.effects.join(this.#value);
     return Infinity;
   }

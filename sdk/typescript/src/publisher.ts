@@ -9,8 +9,8 @@ export class Publisher {
   readonly #wanted = new Map<Hold, string>(); // of the holds whose value is being set
   readonly #turns = new Turns(MOST_AT_ONCE);
 
-  /** The request is repeated when the promise of `onError` has resolved. */
-  constructor(private readonly onError: (error: unknown) => Promise<void>) {}
+  /** The request is repeated when the promise of `onError` has resolved. It keeps its turn until then, which bounds the repeats. */
+  constructor(private readonly onError: (hold: Hold, error: unknown) => Promise<void>) {}
 
   set(hold: Hold, value: string): void {
     const busy = this.#wanted.has(hold);
@@ -21,15 +21,20 @@ export class Publisher {
   async #run(hold: Hold): Promise<void> {
     let confirmed: string | undefined;
     while (hold.isHeld() && confirmed !== this.#wanted.get(hold)) {
-      const value = this.#wanted.get(hold)!;
-      try {
-        await this.#turns.take(() => hold.setValue(value));
-        confirmed = value;
-      } catch (error) {
-        confirmed = undefined; // it may have taken effect
-        if (hold.isHeld()) await this.onError(error);
-      }
+      confirmed = await this.#turns.take(() => this.#send(hold));
     }
     this.#wanted.delete(hold);
+  }
+
+  /** Returns the value that the hold has now. That is unknown after a failure, which may have taken effect. */
+  async #send(hold: Hold): Promise<string | undefined> {
+    const value = this.#wanted.get(hold)!;
+    try {
+      await hold.setValue(value);
+      return value;
+    } catch (error) {
+      if (hold.isHeld()) await this.onError(hold, error);
+      return undefined;
+    }
   }
 }

@@ -9,6 +9,9 @@ import { test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { AccessDeniedError, Client } from "dlm-client";
 import { Fake } from "dlm-client/testing";
+import { now } from "../dist/clock.js";
+import { REFUSAL_PAUSE } from "../dist/member.js";
+import { Worker } from "../dist/worker.js";
 import { eventually, FEATURES, proxyTo, README, realServer } from "./harness.mjs";
 import { Site } from "./oidc.mjs";
 
@@ -254,18 +257,70 @@ test("a worker without a server names the address and the cause", async (t) => {
   await eventually(() => warned(new RegExp(`"nowhere" is cut off .*${servers}: .*no backend`)));
 });
 
-test("on a server that cannot change values, workers have none, and still divide", async (t) => {
-  const servers = await proxyTo(t, server, async ({ path, forward }) => {
+/** While `leader.isOld`, the server seems to be one of 0.12. */
+async function changingLeader(t, isOld) {
+  const leader = { isOld, refused: new Set(), lookups: 0 };
+  const servers = await proxyTo(t, server, async ({ path, body, forward }) => {
     if (path.startsWith("/v1/watch")) return { status: 502 };
-    const { status, body } = await forward();
-    return { status, body: String(body).replace('"batch_value"', '"other"') };
+    if (path.startsWith("/v1/locks")) leader.lookups++;
+    if (leader.isOld && body.includes('"set_value"')) {
+      const requests = JSON.parse(body).requests.filter(({ op }) => op === "set_value");
+      for (const { session, sequence } of requests) leader.refused.add(`${session} ${sequence}`);
+      return { status: 400, body: JSON.stringify({ reason: "invalid", message: "unknown op" }) };
+    }
+    const answer = await forward();
+    return { status: answer.status, body: leader.isOld ? String(answer.body).replace('"batch_value"', '"other"') : answer.body };
   });
-  const fleet = new Fleet(t, { client: (label) => new Client({ servers, label }) }, "old", 2);
+  return [leader, { client: (label) => new Client({ servers, label }) }];
+}
+
+const realAt = Worker.prototype.at;
+const warningsOfAge = (name) => warnings.filter(({ message }) => message.includes(`too old for "${name}"`)).length;
+
+test("on servers of 0.12, workers divide without values, and get them after an upgrade without a move", async (t) => {
+  const [leader, world] = await changingLeader(t, true);
+  const fleet = new Fleet(t, world, "old", 2);
+  const minutes = [];
+  const at = t.mock.method(Worker.prototype, "at", function (moment, awaited, action) {
+    if (moment < now() + REFUSAL_PAUSE / 2 || moment === Infinity) return realAt.call(this, moment, awaited, action);
+    minutes.push(() => realAt.call(this, moment, awaited, action));
+    return () => {};
+  });
+  const a = fleet.join("a", { ttlMs: 600_000 });
+  await fleet.expect(2, { a: 2 });
+  const b = fleet.join("b", { ttlMs: 600_000 });
+  await fleet.expect(1, { a: 1, b: 1 });
+  await eventually(() => warningsOfAge("old") === 2);
+  at.mock.restore();
+  assert.deepEqual([await valuesOf(a.client, "old/members"), leader.refused.size], [["", ""], 2]);
+  const passMinute = () => {
+    skipped += REFUSAL_PAUSE;
+    for (const ring of minutes.splice(0)) ring();
+  };
+  leader.isOld = false;
+  passMinute();
+  await eventually(async () => /^seen=(\d+),seen=\1$/.test((await valuesOf(a.client, "old/members")).join()));
+  const { lookups } = leader;
+  await eventually(() => leader.lookups > lookups + 4);
+  await fleet.expect(0, { a: 1, b: 1 });
+  assert.equal(warningsOfAge("old"), 2);
+  await Promise.all([a.leave(), b.leave()]);
+});
+
+test("a member whose value a leader of 0.12 refuses joins again without one, and warns once", async (t) => {
+  const [leader, world] = await changingLeader(t, false);
+  const fleet = new Fleet(t, world, "back", 2);
   const a = fleet.join("a");
   await fleet.expect(2, { a: 2 });
-  const b = fleet.join("b");
-  await fleet.expect(1, { a: 1, b: 1 });
-  assert.deepEqual(await valuesOf(a.client, "old/members"), ["", ""]);
+  await eventually(async () => /^seen=[1-9]/.test((await valuesOf(a.client, "back/members"))[0]));
+  leader.isOld = true;
+  const b = new Fleet(t, real, "back", 2).join("b");
+  await eventually(async () => /^seen=\d+,$/.test((await valuesOf(b.client, "back/members")).join()));
+  await eventually(() => leader.refused.size === 2); // one for each membership
+  const { lookups } = leader;
+  await eventually(() => leader.lookups > lookups + 2);
+  await eventually(() => [a, b].every(({ client }) => client.workerStatus("back").partitions.length === 1));
+  assert.deepEqual([leader.refused.size, warningsOfAge("back")], [2, 1]);
   await Promise.all([a.leave(), b.leave()]);
 });
 

@@ -2,9 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { Contact } from "../dist/contact.js";
 import { Health } from "../dist/health.js";
 import { Lookups } from "../dist/member.js";
+import { Publisher } from "../dist/publisher.js";
 import { peerOf, RollCall } from "../dist/rollcall.js";
 import { PAUSE, Share } from "../dist/share.js";
 import { Fleet, TTL, Worker } from "./fleet.mjs";
@@ -376,4 +378,13 @@ test("an outage is logged after 5 s, once a minute, and at its end", () => {
   assert.deepEqual(news, [undefined, "cut_off", undefined, "cut_off"]);
   contact.onAnswer();
   assert.deepEqual([contact.news(72_000), contact.news(73_000), contact.next()], ["restored", undefined, Infinity]);
+});
+
+test("at most 64 values are refused in one pause", async () => {
+  let refusals = 0;
+  const publisher = new Publisher(() => new Promise(() => {}));
+  const setValue = () => Promise.reject(new Error(`refusal ${++refusals}`));
+  for (let count = 0; count < 100; count++) publisher.set({ isHeld: () => true, setValue }, "failing");
+  await nextTurn();
+  assert.equal(refusals, 64);
 });
