@@ -19,7 +19,7 @@ from harness import Server, dead_address, eventually
 from oidc import Site
 
 import dlm
-from dlm import _background, _batch, _clock, _worker
+from dlm import _background, _batch, _clock, _share, _worker
 
 logging.getLogger("dlm").setLevel(logging.ERROR)
 
@@ -327,6 +327,22 @@ class Threads(unittest.TestCase):
             self.assertEqual(len({tokens.get(timeout=60) for _ in range(4)}), 1)
         self.assertEqual(len(logs.output), 2)
         self.assertRegex(logs.output[0], r"(?s)partition 0 of .* failed.*Traceback.*bad row")
+
+    def test_lost_is_set_before_the_release_of_work_that_has_returned(self) -> None:
+        def record(hold: Any) -> None:
+            if hold.request.name == self.partitions:
+                were_lost.append(kept.lost.is_set())
+            finish(hold)
+
+        holds, were_lost, finish = queue.Queue[Any](), list[bool](), _worker.Hold.finish
+        with mock.patch.object(_share, "PAUSE", 600), mock.patch.object(_worker.Hold, "finish", record):
+            a = self.join("a", 1, self.as_work(holds.put))
+            kept = holds.get(timeout=60)
+            eventually(lambda: not any(worker._runs for worker in self.clients["a"]._backend.workers))
+            self.assertFalse(kept.lost.is_set())
+            a.stop()
+            a.call.result(60)
+        self.assertEqual(were_lost, [True])
 
     def test_bad_input(self) -> None:
         for partitions in 0, -1, 2**31, 1.5, "2", True, None:

@@ -336,6 +336,7 @@ class Worker:
             self._wake()
 
         self._member.values.forget(hold)
+        hold.tell_to_stop()  # work that has returned may have left threads or tasks that wait for `lost`
         if hold.active:
             self._releasing.add(hold)
             hold.released.then(released)
