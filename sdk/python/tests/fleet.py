@@ -44,7 +44,8 @@ class Fleet:
         self.working: set[Claim] = set()
         self.started: dict[int, int] = {}  # by partition: the highest token
         self.poisoned: set[int] = set()
-        self.moves = self.waits_for_own = 0
+        self.leader_is_old = False  # then it refuses to set values
+        self.moves = self.waits_for_own = self.refusals = 0
         self._events: list[tuple[float, int, Callable[[], object]]] = []
         self._numbers = itertools.count(1)
 
@@ -161,6 +162,7 @@ class Worker:
         self.deaf = fleet.random.random() < 0.2  # whether its watch hangs
         self.stopping = fleet.random.choice([0, 0.1, 8])  # the longest that its work needs for that
         self.fails = False
+        self.opened_with_values = not fleet.leader_is_old  # its session
         self.looked_up: list[float] = []
         self.warnings: list[str] = []
         self.runs: dict[int, Claim] = {}
@@ -245,7 +247,7 @@ class Worker:
     # The effects of the Member.
 
     def join(self, value: str) -> Claim:
-        claim = Claim(self, "" if self.old else value)
+        claim = Claim(self, value if self.opened_with_values and not self.old else "")
         self.send(lambda: self.fleet.set_joined([*self.fleet.joined, claim]))
         return claim
 
@@ -271,11 +273,19 @@ class Worker:
 
     def set_value(self, claim: Claim, value: str) -> None:
         def write() -> None:
+            if self.fleet.leader_is_old:
+                self.fleet.refusals += 1
+                self.receive(refuse)
+                return
             if not self.old and not (failed and self.fleet.random.random() < 0.5):
                 claim.value = value
             if claim.partition < 0:
                 self.fleet.tell_watches()
             self.receive(end)
+
+        def refuse() -> None:
+            self._setting.discard(claim)
+            self.member.on_refusal(claim, self.fleet.now)
 
         def end() -> None:
             self._setting.discard(claim)

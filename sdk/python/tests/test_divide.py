@@ -19,7 +19,7 @@ from harness import Server, dead_address, eventually
 from oidc import Site
 
 import dlm
-from dlm import _background, _batch, _clock, _share, _worker
+from dlm import _background, _batch, _clock, _health, _member, _share, _worker
 
 logging.getLogger("dlm").setLevel(logging.ERROR)
 
@@ -338,7 +338,7 @@ class Threads(unittest.TestCase):
         with mock.patch.object(_share, "PAUSE", 600), mock.patch.object(_worker.Hold, "finish", record):
             a = self.join("a", 1, self.as_work(holds.put))
             kept = holds.get(timeout=60)
-            eventually(lambda: not any(worker._runs for worker in self.clients["a"]._backend.workers))
+            eventually(lambda: not any(worker._runs for worker in kept._hold.owner.workers))
             self.assertFalse(kept.lost.is_set())
             a.stop()
             a.call.result(60)
@@ -595,19 +595,33 @@ class Holds(unittest.TestCase):
                     self.assertIn(server.address, str(first.worker_status("frozen").error))
                 eventually(lambda: not any(c.worker_status("frozen").error for c in (first, spare)))
 
-    def test_joins_like_release_0_12_where_values_cannot_change(self) -> None:
+    def test_has_no_value_until_the_servers_are_upgraded(self) -> None:
         def open_without_values(window: _batch.Window, *args: Any) -> None:
             open_window(window, *args)
             window.sets_values = False
 
-        open_window = _batch.Window.__init__
+        def ask_old_leader(lane: _batch.Lane, window: _batch.Window, fields: str, patience: float) -> Any:
+            return ask(lane, window, fields.replace("set_value", "unknown"), patience)
+
+        def value() -> str:
+            return client.lookup("older/members").holders[0].value
+
+        open_window, ask = _batch.Window.__init__, _batch.Lane.ask
         with (
             mock.patch.object(_batch.Window, "__init__", open_without_values),
+            mock.patch.object(_batch.Lane, "ask", ask_old_leader),
+            mock.patch.object(_health, "REFUSAL_PAUSE", 0.1),
+            mock.patch.object(_member, "REFUSAL_PAUSE", 0.1),
+            mock.patch.object(_background, "warn") as warn,
             dlm.Client(server.address) as client,
             one_partition(client, "older") as holds,
         ):
-            holds.get(timeout=60)
-            self.assertEqual(client.lookup("older/members").holders[0].value, "")
+            hold = holds.get(timeout=60)
+            eventually(lambda: "too old for 'older'" in str(warn.mock_calls))
+            self.assertEqual(value(), "")
+            with mock.patch.object(_batch.Lane, "ask", ask):
+                self.assertRegex(eventually(value), r"^seen=[1-9]")
+            self.assertFalse(hold.lost.is_set())
 
     def test_expired_token_without_a_session_is_outlasted(self) -> None:
         with Site() as site, dlm.Client(site.address, token_file=site.token_file) as client:

@@ -188,6 +188,36 @@ def poison(seed: int) -> None:
     assert {worker.state() for worker in workers} == {"joined"}
 
 
+def upgrade(seed: int) -> None:
+    fleet = Fleet(seed, (7, 16))
+    fleet.leader_is_old = True
+    workers = [Worker(fleet) for _ in range(3)]
+    fleet.settle()
+    fleet.run_for(fleet.random.uniform(0, 60))
+    assert fleet.refusals <= len(workers) * (1 + fleet.now // 60), "refused values are repeated too often"
+    fleet.leader_is_old, fleet.moves, members = False, 0, fleet.members()
+    fleet.run_for(70)
+    assert [claim.value for claim in members] == [f"seen={members[-1].token}"] * 3
+    assert (fleet.members(), fleet.moves) == (members, 0)
+    assert all(len(worker.warnings) == 1 and "too old" in worker.warnings[0] for worker in workers)
+
+
+def rollback(seed: int) -> None:
+    fleet = Fleet(seed, (7, 16))
+    workers = [Worker(fleet) for _ in range(3)]
+    fleet.settle()
+    fleet.leader_is_old = True
+    workers.append(Worker(fleet))
+    fleet.settle()
+    members = fleet.members()
+    assert [claim.value for claim in members] == [""] * 4
+    fleet.settle()
+    fleet.leader_is_old = False
+    fleet.run_for(70)
+    assert fleet.members() == members and all(claim.value for claim in members)
+    assert all(len(worker.warnings) == 1 for worker in workers)
+
+
 class Drawn(unittest.TestCase):
     def play[T](self, story: Callable[[int], T]) -> list[T]:
         results = []
@@ -205,6 +235,10 @@ class Drawn(unittest.TestCase):
 
     def test_crash_loop_harms_only_its_own_share(self) -> None:
         self.play(crash_loop)
+
+    def test_leader_of_release_0_12(self) -> None:
+        self.play(upgrade)
+        self.play(rollback)
 
     def test_hung_work(self) -> None:
         self.play(hung_work)

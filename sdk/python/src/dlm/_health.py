@@ -14,6 +14,7 @@ UNWELL_HUNG = "unwell=hung"
 UNWELL = (UNWELL_FAILING, UNWELL_HUNG)
 
 MOST_SETTING = 64  # values at a time
+REFUSAL_PAUSE = 60.0  # before a value that a leader of 0.12 has refused is sent again
 
 _CHECK_INTERVAL = 1.0
 _LEAST_PATIENCE = 1.0  # with aborted work
@@ -86,7 +87,7 @@ class Values[H]:
     """Brings the values of holds up to date. A hold has one request at a time, so that none overtakes."""
 
     def __init__(self, send: Callable[[H, str], None]) -> None:
-        """`on_result` follows each `send`, unless the hold is forgotten."""
+        """`on_result` or `on_refusal` follows each `send`, unless the hold is forgotten."""
         self._send = send
         self._sent: dict[H, str | None] = {}  # None after a failure, which may have had an effect
         self._outdated = collections.OrderedDict[H, str]()
@@ -108,6 +109,10 @@ class Values[H]:
         if failed and value is not None:
             self._sent[hold], self._sends_from = None, now + PAUSE
             self._outdated.setdefault(hold, value)
+
+    def on_refusal(self, hold: H, now: float) -> None:
+        self.on_result(hold, True, now)
+        self._sends_from = now + REFUSAL_PAUSE
 
     def advance(self, now: float) -> float:
         if self._outdated and now < self._sends_from:

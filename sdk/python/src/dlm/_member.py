@@ -7,7 +7,7 @@ from typing import Protocol
 from . import _share
 from ._contact import Contact
 from ._errors import Error
-from ._health import UNWELL, UNWELL_HUNG, Health, Values
+from ._health import REFUSAL_PAUSE, UNWELL, UNWELL_HUNG, Health, Values
 from ._records import LockInfo
 from ._rollcall import Lookups, Peer, RollCall, member_value, peer_of
 from ._share import PAUSE, Partition, Share
@@ -28,7 +28,7 @@ class Effects[H](_share.Effects[H], Protocol):
         """`on_lookup` or `on_failed_lookup` follows."""
 
     def set_value(self, hold: H, value: str) -> None:
-        """`on_value` follows."""
+        """`on_value` or `on_refusal` follows."""
 
     def warn(self, message: str) -> None: ...
 
@@ -57,15 +57,18 @@ class Member[H]:
         self._grants_before_lookup = 0
         self._joins_at = self._makes_room_from = -math.inf
         self._sickness: Error | None = None  # why it is unwell
+        self._refused_until = -math.inf  # until then, its value stands refused, and no other is on its way
+        self._joins_without_value = self._was_refused = False
 
     def on_membership(self, token: int, ttl: float) -> None:
         self._roll, self._ttl, self._seen, self.lookups = RollCall(token), ttl, 0, Lookups()
+        self._refused_until, self._joins_without_value = -math.inf, False
         self.contact.on_answer()
 
     def resign(self, now: float) -> None:
         """The membership goes first, or the slowest work would keep all other partitions idle."""
         if self.membership:
-            self._own_value.forget(self.membership)
+            self._own_value = Values(self._effects.set_value)  # the next one does not inherit a pause
             self._effects.resign(self.membership)
         self.membership, self._roll, self._joins_at = None, None, now + PAUSE
         self.share.due = 0
@@ -78,6 +81,19 @@ class Member[H]:
     def on_value(self, hold: H, failed: bool, now: float) -> None:
         (self._own_value if hold is self.membership else self.values).on_result(hold, failed, now)
 
+    def on_refusal(self, hold: H, now: float) -> None:
+        """A leader of 0.12 cannot change a value. The next lookup shows whether the membership has one."""
+        if not self._was_refused:
+            purpose = f"for {self._name!r} to move partitions away from unwell workers"
+            self._effects.warn(f"the servers are too old {purpose}; upgrade them to 0.13")
+        self._was_refused = True
+        if hold is self.membership:
+            self._own_value.on_refusal(hold, now)
+            self._refused_until = now + REFUSAL_PAUSE
+            self.lookups.on_change()
+        else:
+            self.values.on_refusal(hold, now)
+
     def on_failed_lookup(self, now: float) -> None:
         self.lookups.on_end(now, None)
 
@@ -89,6 +105,10 @@ class Member[H]:
         roll, membership = self._roll, self.membership
         if not roll or not membership or roll.token not in (member.token for member in members):
             self.lookups.on_end(now, len(members))
+            return
+        if now < self._refused_until and any(one.token == roll.token and one.answers for one in members):
+            self._joins_without_value = True  # one that cannot change would stall every roll call
+            self.resign(now)
             return
         self._seen = max(self._seen, *(member.token for member in members))
         self._own_value.want(membership, member_value(self._seen, self._health.word))
@@ -123,7 +143,8 @@ class Member[H]:
             return self._joins_at
         if not self.membership:
             self.contact.on_request(now)
-            self.membership = self._effects.join(member_value(0, self._health.word))
+            value = "" if self._joins_without_value else member_value(0, self._health.word)
+            self.membership = self._effects.join(value)
         return math.inf
 
     def _check_health(self, now: float) -> float:

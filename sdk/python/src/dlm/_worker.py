@@ -266,12 +266,12 @@ class Worker:
 
     def _on_value(self, hold: Hold, result: Promise[None]) -> None:
         error = result.error()
-        self._member.on_value(hold, error is not None, _clock.now())
-        if hold is self._member.membership and isinstance(error, InvalidArgument):
-            # An older server has taken over. A value that never changes would stall the roll call.
-            self._member.resign(_clock.now())
-        elif error and hold.held():
-            self._warn_of_retry(error)
+        if isinstance(error, InvalidArgument) and error.reason != "too_old":
+            self._member.on_refusal(hold, _clock.now())
+        else:
+            self._member.on_value(hold, error is not None, _clock.now())
+            if error and hold.held():
+                self._warn_of_retry(error)
         self._wake()
 
     def _on_error(self, error: BaseException) -> None:
