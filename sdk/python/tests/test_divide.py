@@ -8,6 +8,7 @@ import re
 import signal
 import subprocess
 import sys
+import textwrap
 import threading
 import unittest
 from collections.abc import Callable, Iterator
@@ -15,7 +16,7 @@ from concurrent.futures import Future
 from typing import Any
 from unittest import mock
 
-from harness import Server, dead_address, eventually
+from harness import README, Server, dead_address, eventually
 from oidc import Site
 
 import dlm
@@ -701,6 +702,23 @@ class Processes(unittest.TestCase):
             self.assertEqual(process.communicate("x", 60)[0], f"stopped\n{error}\n")
             for lock in "members", "partitions":
                 self.assertEqual(server.lock(f"{error}/{lock}")["holders"], [])
+
+    def test_readme_worker_keeps_its_grace_on_sigterm(self) -> None:
+        examples = re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
+        example = next(example for example in examples if "client.divide(" in example)
+        consume = """
+            def consume(partition, hold):
+                if partition == 0:
+                    print("started", flush=True)
+                    print(hold.lost.wait(), hold.held(), flush=True)
+        """
+        client = f"import dlm\nclient = dlm.Client({server.address!r})"
+        program = f"{client}\n{example}\n{textwrap.dedent(consume)}\nwork()"
+        with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE) as worker:
+            self.assertEqual(worker.stdout.readline(), b"started\n")
+            worker.terminate()
+            self.assertEqual(worker.stdout.read(), b"True True\n")
+        self.assertEqual((worker.returncode, server.lock("orders/partitions")["holders"]), (0, []))
 
     def test_second_ctrl_c_leaves_the_partition_to_its_lease(self) -> None:
         process = self.interrupted("twice", signal.SIGINT)

@@ -55,7 +55,7 @@ class Blocking(unittest.TestCase):
 
     def test_readme_shutdown_releases(self):
         examples = re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
-        serve = next(example for example in examples if "SIGTERM" in example)
+        serve = next(example for example in examples if "def serve" in example)
         program = f"import dlm\nclient = dlm.Client({server.address!r})\n{serve}\nserve()"
         with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE) as leader:
             self.assertEqual(leader.stdout.readline(), b"leading\n")
