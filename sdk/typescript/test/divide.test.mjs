@@ -12,7 +12,7 @@ import { Fake } from "dlm-client/testing";
 import { now } from "../dist/clock.js";
 import { REFUSAL_PAUSE } from "../dist/member.js";
 import { Worker } from "../dist/worker.js";
-import { eventually, FEATURES, proxyTo, README, realServer } from "./harness.mjs";
+import { eventually, proxyTo, README, realServer } from "./harness.mjs";
 import { Site } from "./oidc.mjs";
 
 let skipped = 0;
@@ -137,7 +137,6 @@ const valuesOf = async (client, name) => (await client.lookup(name)).holders.map
 const stateOf = ({ client }, { name }) => client.workerStatus(name).state;
 
 for (const [where, world] of Object.entries(worlds)) {
-  const needsValues = { skip: where === "a server" && !FEATURES.includes("batch_value") && "its batches cannot set a value" };
 
   test(`a planned stop leaves the hold valid until a loss on ${where}`, async (t) => {
     const fleet = new Fleet(t, world, "planned", 1);
@@ -156,7 +155,7 @@ for (const [where, world] of Object.entries(worlds)) {
     assert.deepEqual([lock.ioSignal.reason.reason, lock.held()], ["lock_revoked", false]);
   });
 
-  test(`work that outlasts the grace is aborted, and keeps its partition on ${where}`, needsValues, async (t) => {
+  test(`work that outlasts the grace is aborted, and keeps its partition on ${where}`, async (t) => {
     const fleet = new Fleet(t, world, "overdue", 1);
     const a = fleet.join("a", { graceMs: 50 });
     await fleet.expect(1, { a: 1 });
@@ -168,7 +167,7 @@ for (const [where, world] of Object.entries(worlds)) {
     assert(await a.client.check(lock.name, lock.token));
   });
 
-  test(`a hung worker leaves its share to a healthy one on ${where}`, needsValues, async (t) => {
+  test(`a hung worker leaves its share to a healthy one on ${where}`, async (t) => {
     const fleet = new Fleet(t, world, "hung", 2);
     const a = fleet.join("a", { graceMs: 0, ttlMs: 12_000 });
     await fleet.expect(2, { a: 2 });

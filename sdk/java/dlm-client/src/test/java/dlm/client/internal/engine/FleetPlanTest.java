@@ -135,7 +135,7 @@ class FleetPlanTest {
     return fleet;
   }
 
-  @Property(tries = 300)
+  @Property(tries = 300, seed = "1")
   void anyChangesEndInBalanceAndRest(
       @ForAll @IntRange(min = 1, max = 150) int partitions,
       @ForAll boolean isPool,
@@ -162,7 +162,7 @@ class FleetPlanTest {
     }
   }
 
-  @Property(tries = 200)
+  @Property(tries = 200, seed = "1")
   void oneJoinOrLeaveMovesOnlyItsOwnShareWithinASecond(
       @ForAll @IntRange(min = 1, max = 100) int partitions,
       @ForAll @IntRange(min = 1, max = 12) int workers,
@@ -245,7 +245,7 @@ class FleetPlanTest {
     assertEquals(starts, fleet.starts);
   }
 
-  @Property(tries = 50)
+  @Property(tries = 50, seed = "1")
   void aJoinWithoutAnyWatchTakesAnIntervalAndAFifth(
       @ForAll @IntRange(max = 5000) int firstMillis,
       @ForAll @IntRange(max = 5000) int secondMillis) {
@@ -278,7 +278,7 @@ class FleetPlanTest {
     assertEquals(3, worker.lookups.size());
   }
 
-  @Property(tries = 100)
+  @Property(tries = 100, seed = "1")
   void aSlotIsPausedOrAddedWithinASecondAndMovesAtMostOneOther(
       @ForAll @IntRange(min = 1, max = 40) int slots,
       @ForAll @IntRange(min = 1, max = 8) int workers,

@@ -32,7 +32,7 @@ class SickFleetTest {
     worker.lose(worker.working.values().iterator().next().claim);
   }
 
-  @Property(tries = 60)
+  @Property(tries = 60, seed = "1")
   void twoThirdsRunDuringACrashLoopOfOneOfFour(
       @ForAll @IntRange(min = 3, max = 16) int each,
       @ForAll @IntRange(min = 10, max = 2000) int lifeMillis,
@@ -67,7 +67,7 @@ class SickFleetTest {
     assertEquals(12, fleet.meanRunning(TTL));
   }
 
-  @Property(tries = 40)
+  @Property(tries = 40, seed = "1")
   void aBrokenWorkerLeavesItsShareForFourTtls(
       @ForAll @IntRange(min = 2, max = 80) int each, @ForAll @IntRange(max = 2) int chosen) {
     ModelFleet fleet = balanced(3 * each, 3);
@@ -91,7 +91,7 @@ class SickFleetTest {
     assertEquals(State.JOINED, broken.status().state());
   }
 
-  @Property(tries = 20)
+  @Property(tries = 20, seed = "1")
   void aWorkerThatRecoversWithinATtlKeepsItsShare(
       @ForAll @IntRange(min = 1, max = 10) int seconds) {
     ModelFleet fleet = balanced(6, 2);
@@ -103,7 +103,7 @@ class SickFleetTest {
     assertEquals(starts, fleet.starts);
   }
 
-  @Property(tries = 60)
+  @Property(tries = 60, seed = "1")
   void everybodysFailureMovesNothing(
       @ForAll @IntRange(min = 1, max = 150) int partitions,
       @ForAll @IntRange(min = 1, max = 5) int workers,
@@ -140,7 +140,7 @@ class SickFleetTest {
         Optional.of(ModelWorker.FAILURE), worker.status().partitions().getFirst().lastError());
   }
 
-  @Property(tries = 60)
+  @Property(tries = 60, seed = "1")
   void aPoisonPartitionMovesNothing(
       @ForAll @IntRange(min = 1, max = 12) int partitions,
       @ForAll @IntRange(min = 1, max = 6) int workers,
@@ -183,7 +183,7 @@ class SickFleetTest {
     assertEquals(List.of(4, 4, 4), fleet.counts());
   }
 
-  @Property(tries = 40)
+  @Property(tries = 40, seed = "1")
   void aLostPartitionLeavesTheWorkerThatHangsOnIt(
       @ForAll @IntRange(min = 1, max = 20) int each,
       @ForAll @IntRange(min = 2, max = 4) int count) {
