@@ -269,6 +269,17 @@ class Threads(unittest.TestCase):
         self.assertNotIn("secret", str(self.fake.client().lookup(self.members)))
         self.expect(a=4)
 
+    def test_logs_name_the_partitions_of_a_pool(self) -> None:
+        def fail(_: Any) -> None:
+            raise OSError("no database")
+
+        self.fake.apply_inventory(self.partitions, {"acme": {}, "bolt": {}})
+        with self.assertLogs("dlm", "ERROR") as logs:
+            self.join("a", POOL, self.as_work(fail), ttl=1)
+            status = self.status("a", "unwell", "failing", "failing")
+        self.assertIn(f"the work on partition bolt of {self.name!r} failed", "\n".join(logs.output))
+        self.assertRegex(str(status.error), "as on (acme|bolt): ")
+
     def test_status_in_an_outage_and_of_a_spare_worker(self) -> None:
         self.assertEqual(self.fake.client().worker_status(self.name), dlm.WorkerStatus("stopped"))
         a = self.join("a", 1)

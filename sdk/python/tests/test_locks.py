@@ -172,7 +172,7 @@ class Locks(unittest.TestCase):
             self.assertRaises(dlm.InvalidArgument, self.client.lock, "a", **options)
 
     def test_lost_lock_is_not_kept(self):
-        with self.assertRaises(dlm.LockLost), self.client.lock("a", at_least=600):
+        with self.assertRaisesRegex(dlm.LockLost, "revoked(?!:)"), self.client.lock("a", at_least=600):
             self.fake.revoke("a")
         self.assertEqual(self.fake.holders("a"), [])
 

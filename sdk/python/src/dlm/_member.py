@@ -155,7 +155,7 @@ class Member[H]:
         if health.word not in UNWELL and not health.all_failing:
             self._sickness = None
         elif health.cause and (health.word != word or not self._sickness):
-            self._fall_sick(_sickness_of(health.cause, health.word == UNWELL_HUNG))
+            self._fall_sick(_sickness_of(self._describe(health.cause), health.word == UNWELL_HUNG))
         return moment
 
     def _fall_sick(self, sickness: Error) -> None:
@@ -191,10 +191,11 @@ class Member[H]:
         return "failing" if partition.failures else "running"
 
 
-def _sickness_of[H](partition: Partition[H], hung: bool) -> Error:
+def _sickness_of(partition: PartitionStatus, hung: bool) -> Error:
+    title = partition.name or partition.number
     if hung:
-        return Error(f"the work on the lost partition {partition.number} has not returned", "hung")
-    cause = f"as on {partition.number}: {partition.last_error!r}"
+        return Error(f"the work on the lost partition {title} has not returned", "hung")
+    cause = f"as on {title}: {partition.last_error!r}"
     sickness = Error(f"the work keeps failing on all its partitions, {cause}", "failing")
     sickness.__cause__ = partition.last_error
     return sickness

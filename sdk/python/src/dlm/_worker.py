@@ -58,6 +58,10 @@ class Run:
         named = self.hold.named_slots
         return named[0] if named else Slot(self.partition, "", {}, dirty=True)
 
+    def title(self) -> str:
+        """How messages call the partition."""
+        return self.slot().name or str(self.partition)
+
     def claim(self) -> bool:
         """Only the first call succeeds, and its caller has to call `end`."""
         return self._ticket.pop("unclaimed", False)
@@ -69,8 +73,8 @@ class Run:
         """Logs the work's error, unless that only says that it was told to stop."""
         self._error = error
         if self.is_wanted() or not isinstance(error, LockLost | asyncio.CancelledError):
-            message = "the work on partition %d of %r failed"
-            _background.log.error(message, self.partition, self._worker.name, exc_info=error)
+            message = "the work on partition %s of %r failed"
+            _background.log.error(message, self.title(), self._worker.name, exc_info=error)
 
     def end(self) -> None:
         self._worker.post(self._worker.on_return, self.partition, self._error)
@@ -348,7 +352,8 @@ class Worker:
         self._tell(self._runs[partition])
 
     def report_delay(self, partition: int) -> None:
-        self.warn(f"partition {partition} of {self.name!r} waits for work that has outlived its lease")
+        title = self._runs[partition].title()
+        self.warn(f"partition {title} of {self.name!r} waits for work that has outlived its lease")
 
     def stop_work(self, partition: int) -> None:
         run = self._runs[partition]
@@ -358,7 +363,7 @@ class Worker:
 
     def abort_work(self, partition: int) -> None:
         run = self._runs[partition]
-        run.hold.abort(f"partition {partition} is being handed over")
+        run.hold.abort(f"partition {run.title()} is being handed over")
         self._tell(run)
 
     def _tell(self, run: Run) -> None:

@@ -136,8 +136,8 @@ final class PartitionThread {
     Thread.interrupted(); // it must not reach the logger
     boolean wasStopped = shouldStop();
     if (failure != null && !(wasStopped && isCancellation(failure))) {
-      String message =
-          "the work on partition " + slot.number() + " of \"" + fleet + "\" has failed";
+      String partition = slot.name().isEmpty() ? String.valueOf(slot.number()) : slot.name();
+      String message = "the work on partition " + partition + " of \"" + fleet + "\" has failed";
       System.getLogger("dlm").log(Level.ERROR, message, failure);
     }
     if (!wasStopped) {
