@@ -178,8 +178,8 @@ func TestFleetShowsEachState(t *testing.T) {
 	b.health, c.health = fleetvalue.UnwellHung, fleetvalue.WorkFailing
 	f.leave(d)
 	f.pass(1)
-	f.shows("6 of 8 unhealthy; a working 0:hung 1:failing 2:revoked; b unwell_hung 3:worker_unwell; c failing 4; " +
-		"e standing_by; d leaving 5; unowned 6-7")
+	f.shows("7 of 8 unhealthy; a working 0:hung 1:failing 2:revoked; b unwell_hung 3:worker_unwell; " +
+		"c failing 4:worker_failing; e standing_by; d leaving 5; unowned 6-7")
 }
 
 func TestFleetWorkerThatDoesNotAnswerIsSilent(t *testing.T) {
@@ -219,6 +219,15 @@ func TestFleetNamesACrashLoop(t *testing.T) {
 	f.shows("0 of 16 unhealthy; app bad died 10 times; app bad silent x5; " + good + "; app bad standing_by x2")
 	f.pass(30)
 	f.shows("0 of 16 unhealthy; app bad died 12 times; " + good)
+	died := f.overview().Fleets[0].CrashLoops[0].LastDied
+	if age := time.Duration(f.c.now - died); age < 30*time.Second || age > 35*time.Second {
+		t.Errorf("the last copy died 34 s ago, not %v", age)
+	}
+	cured := f.join("app bad pid 99", 0)
+	if got := f.overview().Fleets[0].CrashLoops[0].LastDied; got != died {
+		t.Errorf("a start has moved the last death from %d to %d", died, got)
+	}
+	f.stop(cured)
 	f.pass(600)
 	f.shows("0 of 16 unhealthy; " + good)
 }
@@ -253,6 +262,11 @@ func TestFleetOfAPool(t *testing.T) {
 	f.shows("0 of 1 unhealthy; a working x y:draining; paused z")
 	if b := f.overview(); b.FullPools+b.DisabledSlots+b.SickFleets != 0 || b.Pools != 1 {
 		t.Errorf("a full pool with paused tenants raises an alarm: %v", b)
+	}
+	f.set(a, "f/partitions", a.tokens[1], []byte("hung"))
+	f.shows("0 of 1 unhealthy; a working x y:hung:draining; paused z")
+	if fleet := f.overview().Fleets[0]; !fleet.Sick || fleet.HungDraining != 1 {
+		t.Errorf("a drain that cannot end raises no alarm: %v", fleet)
 	}
 	f.pass(2)
 	f.stop(a)

@@ -22,6 +22,7 @@ func TestFleetsAreMeasuredUpToALimit(t *testing.T) {
 			"dlm_fleet_partitions{a}{}":                   4,
 			"dlm_fleet_unowned_partitions{a}":             2,
 			"dlm_fleet_unhealthy_partitions{a}":           3,
+			"dlm_fleet_sick{a}":                           1,
 			"dlm_fleet_workers{a}{failing}":               1,
 			"dlm_fleet_workers{a}{silent}":                0,
 			"dlm_fleet_partitions{b498}{b498/partitions}": 2,

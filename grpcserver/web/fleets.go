@@ -10,15 +10,16 @@ import (
 const stoppedMemory = time.Hour
 
 type fleetInfo struct {
-	Fleet      string        `json:"fleet" doc:"Fleet name. Its locks are NAME/members and NAME/partitions."`
-	Pool       bool          `json:"pool,omitempty" doc:"True if its partitions are the slots of a pool."`
-	Sick       bool          `json:"sick,omitempty" doc:"True if a partition has no healthy owner, or a worker is failing, unwell or silent."`
-	Partitions uint64        `json:"partitions" doc:"Number of partitions. In a pool, the slots in service."`
-	Unowned    uint64        `json:"unowned" doc:"Partitions that nobody holds."`
-	Unhealthy  uint64        `json:"unhealthy" doc:"Partitions without a healthy owner, including the unowned ones."`
-	Paused     uint64        `json:"paused" doc:"Disabled slots."`
-	States     []workerCount `json:"states" doc:"Number of workers in each state that has any."`
-	CrashLoops []crashLoop   `json:"crash_loops" doc:"Up to three labels whose workers have kept dying in the last 10 minutes."`
+	Fleet        string        `json:"fleet" doc:"Fleet name. Its locks are NAME/members and NAME/partitions."`
+	Pool         bool          `json:"pool,omitempty" doc:"True if its partitions are the slots of a pool."`
+	Sick         bool          `json:"sick,omitempty" doc:"True if a partition has no healthy owner, a worker is failing, unwell or silent, or a draining slot is hung."`
+	Partitions   uint64        `json:"partitions" doc:"Number of partitions. In a pool, the slots in service."`
+	Unowned      uint64        `json:"unowned" doc:"Partitions that nobody holds."`
+	Unhealthy    uint64        `json:"unhealthy" doc:"Partitions without a healthy owner, including the unowned ones."`
+	Paused       uint64        `json:"paused" doc:"Disabled slots."`
+	HungDraining uint64        `json:"hung_draining" doc:"Slots out of service whose work is hung, so that their drain does not end."`
+	States       []workerCount `json:"states" doc:"Number of workers in each state that has any."`
+	CrashLoops   []crashLoop   `json:"crash_loops" doc:"Up to three labels whose workers have kept dying in the last 10 minutes."`
 }
 
 type workerCount struct {
@@ -29,7 +30,7 @@ type workerCount struct {
 type crashLoop struct {
 	Label   string  `json:"label" doc:"Session label, without the process ID."`
 	Deaths  uint64  `json:"deaths" doc:"Workers that have expired or are silent."`
-	AgeSecs float64 `json:"age_seconds" doc:"Time since the last worker with that label joined."`
+	AgeSecs float64 `json:"age_seconds" doc:"Approximate time since the last of them died."`
 }
 
 type stoppedFleet struct {
@@ -59,7 +60,7 @@ type fleetPartition struct {
 	Number   uint64  `json:"number" doc:"Slot number."`
 	Name     string  `json:"name,omitempty" doc:"Slot name, in a named pool."`
 	Token    uint64  `json:"token" doc:"Fencing token of the hold on NAME/partitions."`
-	State    string  `json:"state" doc:"One of healthy, revoked, hung, failing, worker_unwell and worker_silent."`
+	State    string  `json:"state" doc:"One of healthy, revoked, hung, failing, worker_failing, worker_unwell and worker_silent."`
 	AgeSecs  float64 `json:"age_seconds" doc:"Time since the grant."`
 	Draining bool    `json:"draining,omitempty" doc:"True if the slot is out of service, so that no count includes it."`
 }
@@ -124,7 +125,7 @@ func fleetsOf(a *dlmv1.ReadAnswer) []fleetInfo {
 func fleetOf(f *dlmv1.Fleet, stamp uint64) fleetInfo {
 	v := fleetInfo{
 		Fleet: f.GetName(), Pool: f.GetPool(), Sick: f.GetSick(), Partitions: f.GetPartitions(),
-		Unowned: f.GetUnowned(), Unhealthy: f.GetUnhealthy(), Paused: f.GetPaused(),
+		Unowned: f.GetUnowned(), Unhealthy: f.GetUnhealthy(), Paused: f.GetPaused(), HungDraining: f.GetHungDraining(),
 		States: []workerCount{}, CrashLoops: []crashLoop{},
 	}
 	for _, count := range f.GetWorkerCounts() {
@@ -133,7 +134,7 @@ func fleetOf(f *dlmv1.Fleet, stamp uint64) fleetInfo {
 		}
 	}
 	for _, loop := range f.GetCrashLoops() {
-		v.CrashLoops = append(v.CrashLoops, crashLoop{loop.GetLabel(), loop.GetDeaths(), secs(loop.GetLastJoined(), stamp)})
+		v.CrashLoops = append(v.CrashLoops, crashLoop{loop.GetLabel(), loop.GetDeaths(), secs(loop.GetLastDied(), stamp)})
 	}
 	return v
 }

@@ -154,12 +154,20 @@ tests:
       - {series: 'dlm_leading{job="dlm", namespace="b", instance="1"}', values: 1x200}
       - {series: 'dlm_build_info{job="dlm", namespace="b", instance="1"}', values: 1x200}
       - {series: 'dlm_holds_lost_total{job="dlm", namespace="a", instance="1", reason="session_expired"}', values: 0+0.4x30}
-      - {series: 'dlm_holds_lost_total{job="dlm", namespace="b", instance="1", reason="session_expired"}', values: 0+1x30}
+      - {series: 'dlm_holds_lost_total{job="dlm", namespace="b", instance="1", reason="session_expired"}', values: 0+1.016x30}
     promql_expr_test:
       - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="LocksAreLost", job="dlm", namespace="b"}', value: 1}
+    alert_rule_test:
+      - alertname: LocksAreLost
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: dlm, namespace: b, severity: ticket}
+            exp_annotations:
+              summary: 10 locks were lost to session expiry in ten minutes
+              description: Clients are crashing, or the network is stalling. 'dlm history --lost' names the holders.
 
   # Cluster a has a leader with waiting candidates, and a job whose rivals start a few seconds late.
   - name: a job hangs, and is killed two hours later
@@ -342,17 +350,22 @@ tests:
     input_series:
       - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x400}
       # A rolling restart, whose moves every third scrape sees.
+      - {series: 'dlm_fleet_sick{job="dlm", namespace="restart", instance="1", fleet="orders"}', values: 1 0x1 1 0x1 1 0x1 1 0x1 1 0x1 1 0x1 1 0x1 1 0x1 1 0x1 1 0x1 1 0x1 1 0x1 1 0x1 1 0x1 0x40}
       - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="restart", instance="1", fleet="orders"}', values: 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 0x40}
       - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="restart", instance="1", fleet="orders"}', values: 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 8 0x1 0x40}
       # One crash. The dead worker is silent, and then its partitions move.
+      - {series: 'dlm_fleet_sick{job="dlm", namespace="crash", instance="1", fleet="orders"}', values: 0x3 1x2 0x80}
       - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="crash", instance="1", fleet="orders"}', values: 0x3 8x2 0x80}
       - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="crash", instance="1", fleet="orders"}', values: 0x5 8 0x80}
       # A crash loop, whose dead copies every fifth scrape sees.
+      - {series: 'dlm_fleet_sick{job="dlm", namespace="loop", instance="1", fleet="orders"}', values: 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 1 0x3 0x40}
       - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="loop", instance="1", fleet="orders"}', values: 8 0x3 8 0x3 8 0x3 8 0x3 8 0x3 8 0x3 8 0x3 8 0x3 0x40}
       - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="loop", instance="1", fleet="orders"}', values: 0x80}
       # One partition is unowned through an election.
+      - {series: 'dlm_fleet_sick{job="dlm", namespace="unowned", instance="1", fleet="orders"}', values: 1x11 stale}
       - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="unowned", instance="1", fleet="orders"}', values: 1x11 stale}
       - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="unowned", instance="1", fleet="orders"}', values: 1x11 stale}
+      - {series: 'dlm_fleet_sick{job="dlm", namespace="unowned", instance="2", fleet="orders"}', values: _x15 1x25 0x40}
       - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="unowned", instance="2", fleet="orders"}', values: _x15 1x25 0x40}
       - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="unowned", instance="2", fleet="orders"}', values: _x15 1x25 0x40}
     promql_expr_test:
@@ -371,6 +384,32 @@ tests:
           - {labels: '{alertname="LockFleetIsUnhealthy", job="dlm", namespace="unowned"}', value: 1}
       - expr: group by (alertname, job, namespace) (ALERTS{alertstate="firing"})
         eval_time: 13m
+        exp_samples: []
+
+  - name: a fleet stays sick after its partitions have moved
+    interval: 15s
+    input_series:
+      - {series: 'dlm_leading{job="dlm", namespace="a", instance="1"}', values: 1x60}
+      # A worker or a draining slot is hung.
+      - {series: 'dlm_fleet_sick{job="dlm", namespace="hung", instance="1", fleet="orders"}', values: 1x60}
+      - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="hung", instance="1", fleet="orders"}', values: 0x60}
+      - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="hung", instance="1", fleet="orders"}', values: 0x60}
+      # A worker fails for 45 s, is unwell for four TTLs, and tries again.
+      - {series: 'dlm_fleet_sick{job="dlm", namespace="cycle", instance="1", fleet="orders"}', values: 1x10 0 1x10 0 1x10 0 1x10 0 1x10 0}
+      - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="cycle", instance="1", fleet="orders"}', values: 4x2 0x8 4x2 0x8 4x2 0x8 4x2 0x8 4x2 0x8}
+      - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="cycle", instance="1", fleet="orders"}', values: 0x60}
+      # It does so only once.
+      - {series: 'dlm_fleet_sick{job="dlm", namespace="once", instance="1", fleet="orders"}', values: 1x10 0x50}
+      - {series: 'dlm_fleet_unhealthy_partitions{job="dlm", namespace="once", instance="1", fleet="orders"}', values: 4x2 0x58}
+      - {series: 'dlm_fleet_unowned_partitions{job="dlm", namespace="once", instance="1", fleet="orders"}', values: 0x60}
+    promql_expr_test:
+      - expr: group by (namespace) (max_over_time(ALERTS{alertstate="firing"}[14m]))
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{namespace="hung"}', value: 1}
+          - {labels: '{namespace="cycle"}', value: 1}
+      - expr: group by (namespace) (max_over_time(ALERTS{alertstate="pending"}[8m]))
+        eval_time: 14m
         exp_samples: []
 
   - name: a fleet loses all its workers

@@ -101,6 +101,20 @@ func TestSickFleet(t *testing.T) {
 	}
 }
 
+func TestHeadlineSaysWhyAFleetIsSick(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.post("pools/set", "outbox/partitions", fields{"size": 2})
+	c.worker("outbox", 0, "good", seenAll, []string{"", "hung"})
+	c.worker("outbox", 0, "bad", seenAll+" unwell=hung", nil)
+	c.post("pools/disable", "outbox/partitions", fields{"slot": 1, "why": "unpaid"})
+	const headline = "all with a healthy owner, 1 paused, but 1 unwell (hung) worker, 1 hung draining slot"
+	b := open(t, c.url)
+	b.sees("#attention", "1 sick fleet", headline)
+	b.press("#attention", "outbox")
+	b.sees("#parts", headline)
+}
+
 func TestStoppedFleet(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)

@@ -600,13 +600,14 @@ func (Fleet_WorkerState) EnumDescriptor() ([]byte, []int) {
 type Fleet_PartitionState int32
 
 const (
-	Fleet_PARTITION_STATE_UNSPECIFIED   Fleet_PartitionState = 0
-	Fleet_PARTITION_STATE_HEALTHY       Fleet_PartitionState = 1
-	Fleet_PARTITION_STATE_REVOKED       Fleet_PartitionState = 2
-	Fleet_PARTITION_STATE_HUNG          Fleet_PartitionState = 3
-	Fleet_PARTITION_STATE_FAILING       Fleet_PartitionState = 4
-	Fleet_PARTITION_STATE_WORKER_UNWELL Fleet_PartitionState = 5
-	Fleet_PARTITION_STATE_WORKER_SILENT Fleet_PartitionState = 6
+	Fleet_PARTITION_STATE_UNSPECIFIED    Fleet_PartitionState = 0
+	Fleet_PARTITION_STATE_HEALTHY        Fleet_PartitionState = 1
+	Fleet_PARTITION_STATE_REVOKED        Fleet_PartitionState = 2
+	Fleet_PARTITION_STATE_HUNG           Fleet_PartitionState = 3
+	Fleet_PARTITION_STATE_FAILING        Fleet_PartitionState = 4
+	Fleet_PARTITION_STATE_WORKER_UNWELL  Fleet_PartitionState = 5
+	Fleet_PARTITION_STATE_WORKER_SILENT  Fleet_PartitionState = 6
+	Fleet_PARTITION_STATE_WORKER_FAILING Fleet_PartitionState = 7
 )
 
 // Enum value maps for Fleet_PartitionState.
@@ -619,15 +620,17 @@ var (
 		4: "PARTITION_STATE_FAILING",
 		5: "PARTITION_STATE_WORKER_UNWELL",
 		6: "PARTITION_STATE_WORKER_SILENT",
+		7: "PARTITION_STATE_WORKER_FAILING",
 	}
 	Fleet_PartitionState_value = map[string]int32{
-		"PARTITION_STATE_UNSPECIFIED":   0,
-		"PARTITION_STATE_HEALTHY":       1,
-		"PARTITION_STATE_REVOKED":       2,
-		"PARTITION_STATE_HUNG":          3,
-		"PARTITION_STATE_FAILING":       4,
-		"PARTITION_STATE_WORKER_UNWELL": 5,
-		"PARTITION_STATE_WORKER_SILENT": 6,
+		"PARTITION_STATE_UNSPECIFIED":    0,
+		"PARTITION_STATE_HEALTHY":        1,
+		"PARTITION_STATE_REVOKED":        2,
+		"PARTITION_STATE_HUNG":           3,
+		"PARTITION_STATE_FAILING":        4,
+		"PARTITION_STATE_WORKER_UNWELL":  5,
+		"PARTITION_STATE_WORKER_SILENT":  6,
+		"PARTITION_STATE_WORKER_FAILING": 7,
 	}
 )
 
@@ -5498,7 +5501,7 @@ type Fleet struct {
 	Paused uint64 `protobuf:"varint,6,opt,name=paused,proto3" json:"paused,omitempty"`
 	// For each state, in their order.
 	WorkerCounts []*Fleet_Count `protobuf:"bytes,7,rep,name=worker_counts,json=workerCounts,proto3" json:"worker_counts,omitempty"`
-	// A partition has no healthy owner, or a worker is sick.
+	// A partition has no healthy owner, a worker is sick, or a draining slot is hung.
 	Sick bool `protobuf:"varint,8,opt,name=sick,proto3" json:"sick,omitempty"`
 	// Up to three, with the most deaths first.
 	CrashLoops []*Fleet_CrashLoop `protobuf:"bytes,9,rep,name=crash_loops,json=crashLoops,proto3" json:"crash_loops,omitempty"`
@@ -5508,7 +5511,9 @@ type Fleet struct {
 	UnownedSlots []*SlotRange `protobuf:"bytes,11,rep,name=unowned_slots,json=unownedSlots,proto3" json:"unowned_slots,omitempty"`
 	PausedSlots  []*SlotRange `protobuf:"bytes,12,rep,name=paused_slots,json=pausedSlots,proto3" json:"paused_slots,omitempty"`
 	// The lists are incomplete, because they would not fit into a message. The counts are complete.
-	Truncated     bool `protobuf:"varint,13,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Truncated bool `protobuf:"varint,13,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// The number of slots out of service whose work is hung, so that their drain does not end.
+	HungDraining  uint64 `protobuf:"varint,14,opt,name=hung_draining,json=hungDraining,proto3" json:"hung_draining,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5632,6 +5637,13 @@ func (x *Fleet) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *Fleet) GetHungDraining() uint64 {
+	if x != nil {
+		return x.HungDraining
+	}
+	return 0
 }
 
 type StoppedFleet struct {
@@ -9179,8 +9191,8 @@ type Fleet_CrashLoop struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Label  string                 `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
 	Deaths uint64                 `protobuf:"varint,2,opt,name=deaths,proto3" json:"deaths,omitempty"`
-	// The stamp at which the last worker with that label joined.
-	LastJoined    uint64 `protobuf:"varint,3,opt,name=last_joined,json=lastJoined,proto3" json:"last_joined,omitempty"`
+	// The stamp of the last renewal of the latest one to die. For an expired one, it is an estimate.
+	LastDied      uint64 `protobuf:"varint,3,opt,name=last_died,json=lastDied,proto3" json:"last_died,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9229,9 +9241,9 @@ func (x *Fleet_CrashLoop) GetDeaths() uint64 {
 	return 0
 }
 
-func (x *Fleet_CrashLoop) GetLastJoined() uint64 {
+func (x *Fleet_CrashLoop) GetLastDied() uint64 {
 	if x != nil {
-		return x.LastJoined
+		return x.LastDied
 	}
 	return 0
 }
@@ -9680,7 +9692,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"fleetCount\x12\x1f\n" +
 	"\vsick_fleets\x18\x14 \x01(\x04R\n" +
 	"sickFleets\x12;\n" +
-	"\x0estopped_fleets\x18\x15 \x03(\v2\x14.dlm.v1.StoppedFleetR\rstoppedFleets\"\x91\f\n" +
+	"\x0estopped_fleets\x18\x15 \x03(\v2\x14.dlm.v1.StoppedFleetR\rstoppedFleets\"\xd6\f\n" +
 	"\x05Fleet\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04pool\x18\x02 \x01(\bR\x04pool\x12\x1e\n" +
@@ -9698,7 +9710,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	" \x03(\v2\x14.dlm.v1.Fleet.WorkerR\aworkers\x126\n" +
 	"\runowned_slots\x18\v \x03(\v2\x11.dlm.v1.SlotRangeR\funownedSlots\x124\n" +
 	"\fpaused_slots\x18\f \x03(\v2\x11.dlm.v1.SlotRangeR\vpausedSlots\x12\x1c\n" +
-	"\ttruncated\x18\r \x01(\bR\ttruncated\x1a\xb7\x01\n" +
+	"\ttruncated\x18\r \x01(\bR\ttruncated\x12#\n" +
+	"\rhung_draining\x18\x0e \x01(\x04R\fhungDraining\x1a\xb7\x01\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -9718,12 +9731,11 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x06copies\x18\a \x01(\x04R\x06copies\x1aR\n" +
 	"\x05Count\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.dlm.v1.Fleet.WorkerStateR\x05state\x12\x18\n" +
-	"\aworkers\x18\x02 \x01(\x04R\aworkers\x1aZ\n" +
+	"\aworkers\x18\x02 \x01(\x04R\aworkers\x1aV\n" +
 	"\tCrashLoop\x12\x14\n" +
 	"\x05label\x18\x01 \x01(\tR\x05label\x12\x16\n" +
-	"\x06deaths\x18\x02 \x01(\x04R\x06deaths\x12\x1f\n" +
-	"\vlast_joined\x18\x03 \x01(\x04R\n" +
-	"lastJoined\"\xef\x01\n" +
+	"\x06deaths\x18\x02 \x01(\x04R\x06deaths\x12\x1b\n" +
+	"\tlast_died\x18\x03 \x01(\x04R\blastDied\"\xef\x01\n" +
 	"\vWorkerState\x12\x1c\n" +
 	"\x18WORKER_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14WORKER_STATE_WORKING\x10\x01\x12\x1c\n" +
@@ -9732,7 +9744,7 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x14WORKER_STATE_FAILING\x10\x04\x12\x1f\n" +
 	"\x1bWORKER_STATE_UNWELL_FAILING\x10\x05\x12\x1c\n" +
 	"\x18WORKER_STATE_UNWELL_HUNG\x10\x06\x12\x17\n" +
-	"\x13WORKER_STATE_SILENT\x10\a\"\xe8\x01\n" +
+	"\x13WORKER_STATE_SILENT\x10\a\"\x8c\x02\n" +
 	"\x0ePartitionState\x12\x1f\n" +
 	"\x1bPARTITION_STATE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17PARTITION_STATE_HEALTHY\x10\x01\x12\x1b\n" +
@@ -9740,7 +9752,8 @@ const file_dlm_v1_dlm_proto_rawDesc = "" +
 	"\x14PARTITION_STATE_HUNG\x10\x03\x12\x1b\n" +
 	"\x17PARTITION_STATE_FAILING\x10\x04\x12!\n" +
 	"\x1dPARTITION_STATE_WORKER_UNWELL\x10\x05\x12!\n" +
-	"\x1dPARTITION_STATE_WORKER_SILENT\x10\x06\"<\n" +
+	"\x1dPARTITION_STATE_WORKER_SILENT\x10\x06\x12\"\n" +
+	"\x1ePARTITION_STATE_WORKER_FAILING\x10\a\"<\n" +
 	"\fStoppedFleet\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\astopped\x18\x02 \x01(\x04R\astopped\"\xda\x01\n" +

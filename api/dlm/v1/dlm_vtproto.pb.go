@@ -4793,8 +4793,8 @@ func (m *Fleet_CrashLoop) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.LastJoined != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastJoined))
+	if m.LastDied != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastDied))
 		i--
 		dAtA[i] = 0x18
 	}
@@ -4842,6 +4842,11 @@ func (m *Fleet) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.HungDraining != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.HungDraining))
+		i--
+		dAtA[i] = 0x70
 	}
 	if m.Truncated {
 		i--
@@ -9829,8 +9834,8 @@ func (m *Fleet_CrashLoop) SizeVT() (n int) {
 	if m.Deaths != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Deaths))
 	}
-	if m.LastJoined != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastJoined))
+	if m.LastDied != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LastDied))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9896,6 +9901,9 @@ func (m *Fleet) SizeVT() (n int) {
 	}
 	if m.Truncated {
 		n += 2
+	}
+	if m.HungDraining != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.HungDraining))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -22653,9 +22661,9 @@ func (m *Fleet_CrashLoop) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 			}
 		case 3:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field LastJoined", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field LastDied", wireType)
 			}
-			m.LastJoined = 0
+			m.LastDied = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -22665,7 +22673,7 @@ func (m *Fleet_CrashLoop) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.LastJoined |= uint64(b&0x7F) << shift
+				m.LastDied |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -23067,6 +23075,25 @@ func (m *Fleet) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.Truncated = bool(v != 0)
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HungDraining", wireType)
+			}
+			m.HungDraining = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.HungDraining |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -28,7 +28,7 @@ func TestLocksShowsAFleet(t *testing.T) {
 		"orders/cleanup held", "Fleet orders: 4 of 4 partitions without a healthy owner",
 		"working 0 second", "unwell (failing) 1 (nobody) unowned 2-3", "0 hung",
 		"orders/partitions held shared 1/4 (slot 0)", `"lock": "orders/members"`, "1 revoked",
-		"no worker of orders holds a partition 3", "other/ is not a fleet",
+		"partition 3 of orders is unowned", "other/ is not a fleet",
 	} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found || code != 0 {

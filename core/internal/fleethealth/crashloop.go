@@ -35,6 +35,7 @@ func withoutPID(label string) string {
 type deaths struct {
 	loop       *dlmv1.Fleet_CrashLoop
 	firstDeath uint64 // the earliest of their last renewals
+	lastJoin   uint64
 }
 
 // CrashLoops finds the origins whose workers keep dying. ended has the history of NAME/members.
@@ -49,7 +50,8 @@ func (j *Judgement) CrashLoops(ended []*dlmv1.EndedHold) (loops []*dlmv1.Fleet_C
 			all = append(all, d)
 		}
 		d.loop.Deaths++
-		d.loop.LastJoined = max(d.loop.LastJoined, joined)
+		d.loop.LastDied = max(d.loop.LastDied, renewed)
+		d.lastJoin = max(d.lastJoin, joined)
 		d.firstDeath = min(d.firstDeath, renewed)
 	}
 	ttl := uint64(0) // the history lacks it, but a fleet's workers usually have the same
@@ -70,16 +72,11 @@ func (j *Judgement) CrashLoops(ended []*dlmv1.EndedHold) (loops []*dlmv1.Fleet_C
 			loops = append(loops, d.loop)
 		}
 	}
-	for _, w := range j.workers { // only now, because a living successor proves no loop
-		if d := byOrigin[originOf(w.Label, w.Who)]; d != nil {
-			d.loop.LastJoined = max(d.loop.LastJoined, w.Since)
-		}
-	}
 	slices.SortStableFunc(loops, func(a, b *dlmv1.Fleet_CrashLoop) int { return cmp.Compare(b.Deaths, a.Deaths) })
 	return loops[:min(len(loops), maxCrashLoops)]
 }
 
 // isLoop is false for the workers of a host that have died together: none has joined after another's end.
 func (d *deaths) isLoop() bool {
-	return d.loop.Label != "" && d.loop.Deaths >= leastDeaths && d.loop.LastJoined > d.firstDeath
+	return d.loop.Label != "" && d.loop.Deaths >= leastDeaths && d.lastJoin > d.firstDeath
 }

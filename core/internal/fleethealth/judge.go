@@ -167,6 +167,8 @@ func (w *worker) stateOf(h *Hold) dlmv1.Fleet_PartitionState {
 		return dlmv1.Fleet_PARTITION_STATE_FAILING
 	case w.state == dlmv1.Fleet_WORKER_STATE_UNWELL_FAILING, w.state == dlmv1.Fleet_WORKER_STATE_UNWELL_HUNG:
 		return dlmv1.Fleet_PARTITION_STATE_WORKER_UNWELL
+	case w.state == dlmv1.Fleet_WORKER_STATE_FAILING: // it may give the partition away before that is marked
+		return dlmv1.Fleet_PARTITION_STATE_WORKER_FAILING
 	}
 	return dlmv1.Fleet_PARTITION_STATE_HEALTHY
 }
@@ -191,6 +193,9 @@ func (j *Judgement) Counts() *dlmv1.Fleet {
 		out.Sick = out.Sick || w.state.Sick()
 		for _, h := range w.holds {
 			if h.Slot.OutOfService {
+				if w.stateOf(h) == dlmv1.Fleet_PARTITION_STATE_HUNG {
+					out.HungDraining++
+				}
 				continue
 			}
 			out.Unowned--
@@ -199,6 +204,6 @@ func (j *Judgement) Counts() *dlmv1.Fleet {
 			}
 		}
 	}
-	out.Sick = out.Sick || out.Unhealthy > 0
+	out.Sick = out.Sick || out.Unhealthy > 0 || out.HungDraining > 0
 	return out
 }

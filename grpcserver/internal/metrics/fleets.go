@@ -16,7 +16,9 @@ var (
 		"The fleet's n, or the slots in service of its pool. The label pool is empty without one.", "fleet", "pool")
 	descUnowned   = fleetDesc("dlm_fleet_unowned_partitions", "Partitions that nobody holds.", "fleet")
 	descUnhealthy = fleetDesc("dlm_fleet_unhealthy_partitions",
-		"Partitions that are unowned, revoked, failing or hung, or whose worker is unwell or silent.", "fleet")
+		"Partitions that are unowned, revoked, failing or hung, or whose worker is failing, unwell or silent.", "fleet")
+	descSick = fleetDesc("dlm_fleet_sick",
+		"1 if a partition is unhealthy, a worker is failing, unwell or silent, or a draining slot is hung.", "fleet")
 	descWorkers = fleetDesc("dlm_fleet_workers", "The fleet's workers by state.", "fleet", "state")
 	descOmitted = fleetDesc("dlm_fleets_omitted", "Fleets that have no series, because there are too many.")
 )
@@ -32,7 +34,7 @@ type fleetMetrics struct {
 
 // Describe implements prometheus.Collector.
 func (fleetMetrics) Describe(out chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{descPartitions, descUnowned, descUnhealthy, descWorkers, descOmitted} {
+	for _, desc := range []*prometheus.Desc{descPartitions, descUnowned, descUnhealthy, descSick, descWorkers, descOmitted} {
 		out <- desc
 	}
 }
@@ -61,6 +63,11 @@ func (m fleetMetrics) Collect(out chan<- prometheus.Metric) {
 		report(descPartitions, f.Partitions, f.Name, pool)
 		report(descUnowned, f.Unowned, f.Name)
 		report(descUnhealthy, f.Unhealthy, f.Name)
+		sick := uint64(0)
+		if f.Sick {
+			sick = 1
+		}
+		report(descSick, sick, f.Name)
 		for _, count := range f.WorkerCounts {
 			report(descWorkers, count.Workers, f.Name, count.State.Word())
 		}

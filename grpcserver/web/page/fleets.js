@@ -30,8 +30,23 @@ export const meaningOf = (state) => workerStates[state].meaning;
 export const workerBadges = ({ states }) =>
   states.length === 0 ? badge("no workers") : states.map(({ state, workers }) => [stateBadge(state, workers), " "]);
 
+/** @type {WorkerState[]} */
+const sickStates = ["failing", "unwell_failing", "unwell_hung", "silent"];
+
+/**
+ * Names all that makes a fleet sick, as the headline of `dlm locks` does.
+ * @param {Fleet} fleet
+ */
+export function healthOf(fleet) {
+  const sick = fleet.states.filter(({ state }) => sickStates.includes(state));
+  const faults = sick.map(({ state, workers }) => count(workers, `${workerStates[state].text} worker`));
+  if (fleet.hung_draining > 0) faults.push(count(fleet.hung_draining, "hung draining slot"));
+  if (faults.length === 0) return partitionHealthOf(fleet);
+  return `${partitionHealthOf(fleet)}, ${fleet.unhealthy > 0 ? "and" : "but"} ${faults.join(", ")}`;
+}
+
 /** @param {Fleet} fleet */
-export function healthOf({ partitions, unhealthy, paused }) {
+function partitionHealthOf({ partitions, unhealthy, paused }) {
   const all = count(partitions, "partition");
   const pauses = paused > 0 ? `, ${paused.toLocaleString()} paused` : "";
   if (partitions === 0) return `No partition in service${pauses}`;
@@ -43,7 +58,7 @@ export function healthOf({ partitions, unhealthy, paused }) {
 export const crashLoopLines = ({ crash_loops }) =>
   crash_loops.map(({ label, deaths, age_seconds }) => [
     el("b", {}, "Crash loop: ", plain(label)),
-    ` has died ${deaths.toLocaleString()} times, last started ${duration(age_seconds)} ago.`,
+    ` has died ${deaths.toLocaleString()} times, most recently ${duration(age_seconds)} ago.`,
   ]);
 
 /** @param {string} name */

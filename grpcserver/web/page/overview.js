@@ -200,7 +200,7 @@ function stuckHolds({ stuck = [], counts }) {
 /** @param {Overview} overview */
 function fleetCard({ fleets = [], stopped_fleets = [], counts }) {
   const running = fleets.map((fleet) => {
-    const health = el(fleet.unhealthy > 0 ? "b" : "span.muted", {}, healthOf(fleet));
+    const health = el(fleet.sick ? "b" : "span.muted", {}, healthOf(fleet));
     const state = fleet.sick ? badge("sick", "red") : badge("healthy", "green");
     return entry(fleet.fleet, fleetLink(fleet.fleet), state, health, workerBadges(fleet), ...crashLoopLines(fleet));
   });

@@ -131,6 +131,7 @@ interface Fleet {
   unowned: number;
   unhealthy: number;
   paused: number;
+  hung_draining: number;
   states: { state: WorkerState; workers: number }[];
   crash_loops: { label: string; deaths: number; age_seconds: number }[];
 }
@@ -153,7 +154,7 @@ interface FleetPartition {
   number: number;
   name?: string;
   token: string;
-  state: "healthy" | "revoked" | "hung" | "failing" | "worker_unwell" | "worker_silent";
+  state: "healthy" | "revoked" | "hung" | "failing" | "worker_failing" | "worker_unwell" | "worker_silent";
   age_seconds: number;
   draining?: boolean;
 }

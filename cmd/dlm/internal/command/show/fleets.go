@@ -129,7 +129,7 @@ func printPartition(ctx context.Context, g *cli.Globals, c *client.Client, prefi
 	}
 	text := f.PartitionText(partition)
 	if text == "" {
-		return fmt.Errorf("no worker of %s holds a partition %s", human.Printable(f.GetName()), human.Printable(partition))
+		return errors.New(f.WhyNotHeld(partition))
 	}
 	_, err = os.Stdout.WriteString(text)
 	return err

@@ -48,7 +48,9 @@ func (f Fleet) Text(width int) string {
 		text.WriteByte('\n')
 		f.writeHead(&text, width)
 	}
-	fmt.Fprintf(&text, "To revoke a partition, get its command with: dlm locks %s --partition P\n", f.quoted("/"))
+	if slices.ContainsFunc(f.GetWorkers(), func(w *dlmv1.Fleet_Worker) bool { return len(w.GetPartitions()) > 0 }) {
+		fmt.Fprintf(&text, "To revoke a partition, get its command with: dlm locks %s --partition P\n", f.quoted("/"))
+	}
 	return text.String()
 }
 
@@ -57,11 +59,11 @@ func (f Fleet) quoted(suffix string) string {
 }
 
 func (f Fleet) writeHead(w io.Writer, width int) {
-	fmt.Fprintf(w, "Fleet %s: %s\n", human.Printable(f.GetName()), f.health())
+	fmt.Fprintln(w, wrap.List("Fleet "+human.Printable(f.GetName())+": ", 2, width, f.health()))
 	fmt.Fprintln(w, wrap.List("Workers: ", 2, width, f.workerCounts()))
 	for _, loop := range f.GetCrashLoops() {
-		fmt.Fprintf(w, "Crash loop: %s has died %d times, last started %s ago\n",
-			human.Printable(loop.GetLabel()), loop.GetDeaths(), f.since(loop.GetLastJoined()))
+		fmt.Fprintf(w, "Crash loop: %s has died %d times, most recently %s ago\n",
+			human.Printable(loop.GetLabel()), loop.GetDeaths(), f.since(loop.GetLastDied()))
 	}
 }
 
@@ -186,4 +188,26 @@ func (f Fleet) PartitionText(name string) string {
 	fmt.Fprintf(&text, "To revoke it: %s\n", command)
 	fmt.Fprintln(&text, "Add --now only if its worker is dead, or its writes are fenced.")
 	return text.String()
+}
+
+// WhyNotHeld explains why PartitionText has found nothing.
+func (f Fleet) WhyNotHeld(name string) string {
+	fleet, partition := human.Printable(f.GetName()), human.Printable(name)
+	number, notNumber := strconv.ParseUint(name, 10, 64)
+	has := func(r *dlmv1.SlotRange) bool {
+		if r.GetNamed() != nil && r.GetNamed().GetName() == name {
+			return true
+		}
+		return notNumber == nil && r.GetFirst() <= number && number < r.GetFirst()+r.GetCount()
+	}
+	switch {
+	case slices.ContainsFunc(f.GetPausedSlots(), has):
+		return fmt.Sprintf("partition %s of %s is paused, so no worker holds it", partition, fleet)
+	case slices.ContainsFunc(f.GetUnownedSlots(), has):
+		return fmt.Sprintf("partition %s of %s is unowned: it waits for a worker", partition, fleet)
+	case f.GetTruncated():
+		return fmt.Sprintf("%s is too large to find %s; for all holds: dlm locks %s",
+			fleet, partition, f.quoted(fleetvalue.PartitionsSuffix))
+	}
+	return fmt.Sprintf("%s has no partition %s", fleet, partition)
 }

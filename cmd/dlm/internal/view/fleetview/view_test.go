@@ -61,3 +61,35 @@ func TestLargeFleetStaysShort(t *testing.T) {
 		}
 	}
 }
+
+func TestHeadlineSaysWhyAFleetIsSick(t *testing.T) {
+	f := dealt(2, 7, false)
+	f.HungDraining = 1
+	f.WorkerCounts = []*dlmv1.Fleet_Count{
+		{State: dlmv1.Fleet_WORKER_STATE_WORKING, Workers: 2},
+		{State: dlmv1.Fleet_WORKER_STATE_UNWELL_HUNG, Workers: 1},
+		{State: dlmv1.Fleet_WORKER_STATE_SILENT},
+	}
+	const want = "Fleet orders: 7 partitions, all with a healthy owner, but 1 unwell (hung) worker, 1 hung draining slot\n"
+	if text := f.Text(120); !strings.HasPrefix(text, want) {
+		t.Error(text)
+	}
+}
+
+func TestFleetWithoutWorkers(t *testing.T) {
+	f := Fleet{Fleet: &dlmv1.Fleet{
+		Name:         "outbox",
+		UnownedSlots: []*dlmv1.SlotRange{{First: 0, Count: 2}},
+		PausedSlots:  []*dlmv1.SlotRange{{First: 2, Count: 1, Named: &dlmv1.NamedSlot{Name: "bolt"}}},
+	}}
+	if text := f.Text(80); strings.Contains(text, "To revoke") {
+		t.Errorf("there is nothing to revoke:\n%s", text)
+	}
+	for name, want := range map[string]string{
+		"bolt": "is paused", "2": "is paused", "1": "is unowned", "3": "has no partition", "nope": "has no partition",
+	} {
+		if got := f.WhyNotHeld(name); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}

@@ -31,8 +31,29 @@ func partitionState(s dlmv1.Fleet_PartitionState) string {
 	return strings.ReplaceAll(s.Word(), "_", " ")
 }
 
-// health says how the partitions are, as in "6 of 64 partitions have no healthy owner".
-func (f Fleet) health() string {
+// health names all that makes the fleet sick, in phrases that commas will separate.
+func (f Fleet) health() []string {
+	var faults []string
+	for _, count := range f.GetWorkerCounts() {
+		if count.GetState().Sick() && count.GetWorkers() > 0 {
+			faults = append(faults, output.Count(int(count.GetWorkers()), workerState(count.GetState())+" worker"))
+		}
+	}
+	if f.GetHungDraining() > 0 {
+		faults = append(faults, output.Count(int(f.GetHungDraining()), "hung draining slot"))
+	}
+	switch {
+	case len(faults) == 0:
+	case f.GetUnhealthy() > 0:
+		faults[0] = "and " + faults[0]
+	default:
+		faults[0] = "but " + faults[0]
+	}
+	return append([]string{f.partitionHealth()}, faults...)
+}
+
+// partitionHealth returns a text such as "6 of 64 partitions without a healthy owner".
+func (f Fleet) partitionHealth() string {
 	all := output.Count(int(f.GetPartitions()), "partition")
 	var text string
 	switch {
