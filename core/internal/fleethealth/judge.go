@@ -58,7 +58,7 @@ func (f *Facts) SlotOf(r *dlmv1.SlotRange) Slot {
 	return Slot{Number: r.First, Name: r.GetNamed().GetName(), OutOfService: f.Pool}
 }
 
-// A member looks up the others at least once in an interval; see "Members" in docs/protocol.md. It is
+// A member looks up the others at least once in an interval; see "Fleets" in docs/protocol.md. It is
 // silent if it has not answered a join after that and answerMargin.
 const (
 	leastInterval     = uint64(5 * time.Second)

@@ -1,4 +1,4 @@
-/** Judges a worker by the failures of its work ("Health" in docs/protocol.md). No event costs more with more partitions. */
+/** Judges a worker by the failures of its work ("Fleets" in docs/protocol.md). No event costs more with more partitions. */
 
 import type { Condition } from "./rollcall.js";
 

@@ -1,4 +1,4 @@
-/** What the members of a fleet tell each other, and the share that follows from it ("Members" in docs/protocol.md). */
+/** What the members of a fleet tell each other, and the share that follows from it ("Fleets" in docs/protocol.md). */
 
 const CONDITIONS = ["work=failing", "unwell=failing", "unwell=hung"] as const;
 

@@ -1,5 +1,5 @@
 /**
- * The partitions of one worker ("Partitions" in docs/protocol.md). Each goes through these phases:
+ * The partitions of one worker ("Fleets" in docs/protocol.md). Each goes through these phases:
  *
  *     waiting ──► running ──► stopping ──► aborted ──► overdue
  *                  ▲   ▼
