@@ -128,9 +128,12 @@ func (f *fleetFinder) find(name string) *fleethealth.Facts {
 	facts := &fleethealth.Facts{Name: name, Now: c.now, Pool: p != nil}
 	memberships, permits := c.plainPermits(members), c.plainPermits(partitions)
 	f.addMembers(facts, members)
-	if p != nil {
+	switch {
+	case p != nil:
 		facts.Slots = p.fleetSlots(memberships)
-	} else if facts.N = permits; permits == 0 {
+	case permits != 0:
+		facts.N = permits
+	default:
 		facts.N = memberships
 	}
 	f.addHolds(facts, partitions)
