@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -146,11 +145,8 @@ func (w *worker) report(ctx context.Context, text string, err error) {
 	case err == nil || ctx.Err() != nil:
 	case w.c.managed.isStopped(): // err only says that the session was closed
 		w.stop(ErrClosed)
-	case isIncurable(err):
+	case isIncurable(err), w.n == inPool && errors.Is(err, ErrNotFound):
 		w.stop(err)
-	case w.n == inPool && errors.Is(err, ErrNotFound):
-		pool := w.name + fleetvalue.PartitionsSuffix
-		w.stop(fmt.Errorf("%w; define the pool %q with 'dlm pools'", err, pool))
 	default:
 		w.log.Warn(text, "fleet", w.name, "why", err)
 	}
