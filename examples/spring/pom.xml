@@ -4,7 +4,7 @@
   <parent>
     <groupId>dlm</groupId>
     <artifactId>dlm-parent</artifactId>
-    <version>0.12.0</version>
+    <version>0.13.0</version>
     <relativePath>../../sdk/java</relativePath>
   </parent>
   <artifactId>dlm-spring-example</artifactId>
@@ -36,12 +36,12 @@
     <dependency>
       <groupId>dlm</groupId>
       <artifactId>dlm-spring-boot-starter</artifactId>
-      <version>0.12.0</version>
+      <version>0.13.0</version>
     </dependency>
     <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-spring</artifactId>
-      <version>7.12.0</version>
+      <version>7.13.0</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.integration</groupId>
@@ -50,7 +50,7 @@
     <dependency>
       <groupId>dlm</groupId>
       <artifactId>dlm-testing</artifactId>
-      <version>0.12.0</version>
+      <version>0.13.0</version>
       <scope>test</scope>
     </dependency>
     <dependency>

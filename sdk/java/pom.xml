@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>dlm</groupId>
   <artifactId>dlm-parent</artifactId>
-  <version>0.12.0</version>
+  <version>0.13.0</version>
   <packaging>pom</packaging>
   <name>dlm for Java</name>
   <description>Java libraries for dlm, a distributed lock manager</description>

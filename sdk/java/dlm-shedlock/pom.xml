@@ -4,7 +4,7 @@
   <parent>
     <groupId>dlm</groupId>
     <artifactId>dlm-parent</artifactId>
-    <version>0.12.0</version>
+    <version>0.13.0</version>
   </parent>
   <artifactId>dlm-shedlock</artifactId>
   <name>dlm for ShedLock</name>
@@ -19,7 +19,7 @@
     <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-core</artifactId>
-      <version>7.12.0</version>
+      <version>7.13.0</version>
       <scope>provided</scope>
     </dependency>
     <dependency>

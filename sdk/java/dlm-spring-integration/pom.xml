@@ -4,7 +4,7 @@
   <parent>
     <groupId>dlm</groupId>
     <artifactId>dlm-parent</artifactId>
-    <version>0.12.0</version>
+    <version>0.13.0</version>
   </parent>
   <artifactId>dlm-spring-integration</artifactId>
   <name>dlm for Spring Integration</name>

@@ -4,7 +4,7 @@
   <parent>
     <groupId>dlm</groupId>
     <artifactId>dlm-parent</artifactId>
-    <version>0.12.0</version>
+    <version>0.13.0</version>
     <relativePath>../../../../sdk/java</relativePath>
   </parent>
   <artifactId>dlm-conformance</artifactId>
