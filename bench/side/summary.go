@@ -9,7 +9,7 @@ import (
 )
 
 // Summary is one table that compares the services: the throughput of every workload, then the
-// p99 latency of the uncontended ones. It shows where dlm loses as plainly as where it wins.
+// median and p99 latency of the uncontended ones. It shows where dlm loses as plainly as where it wins.
 func (r *Results) Summary() string {
 	peers := r.without("dlm-unary")
 	var b strings.Builder
@@ -22,6 +22,7 @@ func (r *Results) Summary() string {
 	}
 	for _, w := range r.Rows {
 		if w.Name == "half" || strings.HasPrefix(w.Name, "pairs-") {
+			b.WriteString(r.summaryRow(w, peers, "p50 µs", p50, true))
 			b.WriteString(r.summaryRow(w, peers, "p99 µs", p99, true))
 		}
 	}
