@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
-	"time"
 
 	"dlm/test/kit/rig"
 )
@@ -70,16 +69,6 @@ func (c *migration) start(member int) rig.Serving {
 }
 
 func (c *migration) awaitHealthy() { c.run(c.dlm, "dlm members --wait 2m --voters 3") }
-
-func (c *migration) await(what string, done func() bool) {
-	c.t.Helper()
-	for tries := 6000; !done(); tries-- {
-		if tries == 0 {
-			c.t.Fatal("gave up waiting for", what)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}
 
 func (c *migration) contend(name, holder, waiter string) {
 	const appendToOwnFile = `while read -r line; do

@@ -18,7 +18,8 @@ import (
 var libraries = flag.Bool("libraries", false, "build the last release's libraries, and run their jobs through an upgrade")
 
 // A cluster of the last release with TLS, access tokens and a named pool is upgraded member by member,
-// goes back, and is upgraded for good. Jobs of that release's dlm and libraries keep their holds.
+// goes back, and is upgraded for good. Jobs of that release's dlm and libraries keep their holds, and
+// a fleet of those libraries' workers keeps its partitions.
 func TestSecuredUpgrade(t *testing.T) {
 	if !*libraries {
 		t.Skip("this builds the libraries of the last release: make test SUITE=install")
@@ -26,7 +27,7 @@ func TestSecuredUpgrade(t *testing.T) {
 	last, commit := lastRelease(t)
 	tree := checkout(t, commit)
 	old, today := build(t, tree), build(t, "../..")
-	commands := libraryJobs(t, tree)
+	commands, workers := libraryPrograms(t, tree)
 	commands["shell"] = shellJob(old)
 
 	c := newLab(t, old)
@@ -36,6 +37,7 @@ func TestSecuredUpgrade(t *testing.T) {
 	waiter := c.launch(filepath.Join(old, "dlm"), "lock", "phones", "--select", "name=broken", "--connect-timeout", "1m",
 		"--", "printenv", "DLM_TOKEN")
 	c.operate(old, awaitWaiter)
+	c.fleet = c.startFleet(old, workers)
 
 	c.moveTo(today, "--compatible-with", last)
 	// What today's programs write now must be readable on the way back.
@@ -55,6 +57,7 @@ func TestSecuredUpgrade(t *testing.T) {
 	c.operate(old, `dlm pools enable phones --select host=rack3 --why "new hub"`)
 	c.requireDisabled(old, "broken")
 
+	c.fleet.dissolve(today)
 	c.operate(today, "dlm pools enable phones broken --all")
 	waiter.token(t)
 	waiter.finish(t)
@@ -66,13 +69,17 @@ func TestSecuredUpgrade(t *testing.T) {
 	}
 }
 
-// libraryJobs returns the commands of libraries/job, by language, with the libraries of a source tree.
-func libraryJobs(t *testing.T, tree string) map[string][]string {
-	dir := filepath.Join(tree, "upgradejob")
-	if err := os.CopyFS(dir, os.DirFS("libraries/job")); err != nil {
-		t.Fatal(err)
+// libraryPrograms returns the commands of libraries/job and libraries/worker, by language, with the
+// libraries of a source tree.
+func libraryPrograms(t *testing.T, tree string) (jobs, workers map[string][]string) {
+	dir := filepath.Join(tree, "upgrade")
+	for _, name := range []string{"job", "worker"} {
+		source := filepath.Join(dir, name)
+		if err := os.CopyFS(source, os.DirFS("libraries/"+name)); err != nil {
+			t.Fatal(err)
+		}
+		gobuild.Command{Dir: source, Flags: []string{"-trimpath"}}.Build(t, filepath.Join(source, name), ".")
 	}
-	gobuild.Command{Dir: dir, Flags: []string{"-trimpath"}}.Build(t, filepath.Join(dir, "job"), ".")
 	cmd := exec.CommandContext(t.Context(), "bash", "-ec", `
 		(cd ../sdk/typescript; npm ci --no-audit --no-fund; npm run build)
 		mkdir node_modules; ln -s ../../sdk/typescript node_modules/dlm-client
@@ -82,12 +89,17 @@ func libraryJobs(t *testing.T, tree string) map[string][]string {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("cannot build the libraries, which needs Node and Maven: %v\n%s", err, out)
 	}
-	return map[string][]string{
-		"go":         {dir + "/job"},
-		"python":     {"env", "PYTHONPATH=" + tree + "/sdk/python/src", "python3", "-S", dir + "/job.py"},
-		"typescript": {"node", dir + "/job.mjs"},
-		"java":       {"java", "-cp", dir + "/client.jar", dir + "/Job.java"},
+	commands := func(name, class string) map[string][]string {
+		source := filepath.Join(dir, name)
+		program := filepath.Join(source, name)
+		return map[string][]string{
+			"go":         {program},
+			"python":     {"env", "PYTHONPATH=" + tree + "/sdk/python/src", "python3", "-S", program + ".py"},
+			"typescript": {"node", program + ".mjs"},
+			"java":       {"java", "-cp", dir + "/client.jar", filepath.Join(source, class+".java")},
+		}
 	}
+	return commands("job", "Job"), commands("worker", "Worker")
 }
 
 // shellJob returns the command of the same job under a build's dlm.
@@ -107,6 +119,7 @@ type lab struct {
 	tls         *rig.MutualTLS
 	permissions string // as the release has set them
 	jobs        []*labJob
+	fleet       *fleet
 }
 
 type labJob struct {
@@ -118,7 +131,7 @@ type labJob struct {
 
 const setUpLab = `dlm rights token ci --file ci.token
 	dlm rights token gone --file gone.token
-	printf '%s\n' 'client operate' 'client acquire,append,pools *' 'ci acquire jobs/* phones' 'ci append *' >rules
+	printf '%s\n' 'client operate' 'client acquire,append,pools *' 'ci acquire jobs/* orders/* phones' 'ci append *' >rules
 	dlm rights set rules --keep-tokens --yes
 	dlm rights withdraw gone
 	{
@@ -182,6 +195,7 @@ func (c *lab) moveTo(programs string, flags ...string) {
 			j.appended += line + ","
 			c.operate(programs, fmt.Sprint("dlm check phones ", j.slot))
 		}
+		c.fleet.requireUnmoved(programs)
 		if got := c.operate(programs, "dlm rights"); got != c.permissions {
 			c.t.Fatalf("the permissions are\n%s\nwant\n%s", got, c.permissions)
 		}
