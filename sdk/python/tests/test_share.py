@@ -9,10 +9,11 @@ from unittest import mock
 from fleet import GRACE, SETTLING, TTL, Fleet, Worker
 
 from dlm._contact import Contact
+from dlm._member import Member
 from dlm._rollcall import Lookups, Peer, RollCall, member_value, peer_of, share_of
 from dlm._share import PAUSE, Share
 
-SEEDS = int(os.environ.get("FLEET_SEEDS", "20"))
+SEEDS = int(os.environ.get("FLEET_SEEDS", "40"))
 
 
 def disturb(fleet: Fleet, workers: list[Worker], share_of_old: float) -> None:
@@ -328,6 +329,15 @@ class Decisions(unittest.TestCase):
         looping = [Peer(1, 5), Peer(2, 5), Peer(4, 0), Peer(5, 0)]
         self.assertEqual(roll.share(12, looping, 4, now=15.9), 4)
         self.assertEqual(roll.share(12, looping, 4, now=16), 6)
+
+    def test_lookup_without_the_worker_keeps_its_share(self) -> None:
+        member = Member[str](mock.Mock(), "f", GRACE, 0)
+        member.membership = "m"
+        member.on_membership(3, TTL)
+        for tokens in (1, 3), (1, 2), ():
+            holders = [mock.Mock(token=token, value="seen=3", revoked=False) for token in tokens]
+            member.on_lookup(mock.Mock(holders=holders, waiters=[]), range(4), 0)
+            self.assertEqual(member.share.due, 2)
 
     def test_values(self) -> None:
         self.assertEqual(member_value(7, ""), "seen=7")

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Contact } from "../dist/contact.js";
 import { Health } from "../dist/health.js";
-import { Lookups } from "../dist/member.js";
+import { Lookups, Member } from "../dist/member.js";
 import { Publisher } from "../dist/publisher.js";
 import { peerOf, RollCall } from "../dist/rollcall.js";
 import { PAUSE, Share } from "../dist/share.js";
@@ -316,6 +316,15 @@ test("the oldest members get the remainder", () => {
     return rollCall.share;
   });
   assert.deepEqual(shares, [4, 4, 3]);
+});
+
+test("a lookup without the worker keeps its share", () => {
+  const member = new Member({ setValue() {} }, 5000);
+  member.onJoin(3n, TTL);
+  for (const tokens of [[1n, 3n], [1n, 2n], []]) {
+    member.onLookup({ members: tokens.map((token) => peerOf(token, "seen=3")), partitions: 4, hasWaiters: false }, 0);
+    assert.equal(member.share.due, 2);
+  }
 });
 
 test("a silent member, and those after it, stop counting once its time has run out", () => {
