@@ -123,6 +123,14 @@ func (c *Client) callError(ctx context.Context, what fmt.Stringer, err error) er
 	return fmt.Errorf("client: %s: %w", what, err)
 }
 
+// needsFormat12 adds the remedy to an older cluster's refusal. That cluster may not know the feature.
+func needsFormat12(err error) error {
+	if !errors.Is(err, ErrUnsupported) {
+		return err
+	}
+	return fmt.Errorf("%w; this needs log format 12: all servers must run 0.13 or later, without --compatible-with", err)
+}
+
 // A deadline is watched by two timers, the context's and the engine's. The next two functions give a
 // call the same outcome whichever fires first.
 

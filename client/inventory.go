@@ -70,6 +70,9 @@ func (c *Client) ApplyInventory(ctx context.Context, pool string, slots []SlotSp
 		op.Inventory = append(op.Inventory, message)
 	}
 	a, err := c.sendPoolChange(ctx, what, op, opts)
+	if op.Merge {
+		err = needsFormat12(err)
+	}
 	applied := Applied{Rejected: a.GetLength()}
 	for _, x := range a.SlotChanges() {
 		change := SlotChange{Number: x.Number, Before: slotOf(x.Number, x.Before), After: slotOf(x.Number, x.After)}

@@ -109,7 +109,7 @@ func (lk *Lock) DisableSlots(ctx context.Context, why string) error {
 		op := &dlmv1.DisableHeld{Lock: lk.name, Token: token, Why: cutReason(why)}
 		return &dlmv1.Request{Op: &dlmv1.Request_DisableHeld{DisableHeld: op}}
 	})
-	return err
+	return needsFormat12(err)
 }
 
 func cutReason(why string) string {

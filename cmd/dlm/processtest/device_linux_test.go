@@ -78,10 +78,11 @@ func TestOlderClusterRefusesRepairsAndMerges(t *testing.T) {
 	t.Parallel()
 	addr, _ := startServerOn(t, t.TempDir(), func(o *grpcserver.Options) { o.CompatibleWith = "0.12" })
 	wantOutput(t, addr, withLab+`
-		exits 1 dlm lock phones --slot pixel --even-disabled -- true; exits 1 dlm pools apply file --merge
+		exits 1 dlm lock phones --slot pixel --even-disabled -- true 2>out; grep 'needs log format 12' out
+		exits 1 dlm pools apply file --merge 2>out; grep 'needs log format 12' out
 		dlm lock phones --slot pixel -- dlm mark --disable; disabled pixel
 		hold a --slot moto; dlm revoke phones --slot moto`,
-		"--even-disabled needs log format 12", "--merge needs log format 12", "are not disabled yet", "disabled slot pixel")
+		"all servers must run 0.13 or later", "are not disabled yet", "disabled slot pixel")
 }
 
 // The rules are those of the guide to pools.

@@ -81,9 +81,7 @@ func (f *applyFlags) run(g *cli.Globals, path string) error {
 		return err
 	})
 	switch {
-	case errors.Is(err, client.ErrUnsupported) && f.merge:
-		return explain.NeedsFormat12(err, "--merge")
-	case errors.Is(err, client.ErrInvalid), errors.Is(err, client.ErrLimit):
+	case errors.Is(err, client.ErrInvalid), errors.Is(err, client.ErrLimit), errors.Is(err, client.ErrUnsupported):
 		return explain.WithHint(err, "Nothing was changed.")
 	case err != nil:
 		return withAdvice(err)

@@ -12,7 +12,6 @@ import (
 	"dlm/cmd/dlm/internal/cli"
 	"dlm/cmd/dlm/internal/cli/exit"
 	"dlm/cmd/dlm/internal/cli/giveup"
-	"dlm/cmd/dlm/internal/view/explain"
 )
 
 // OpenSession connects, and opens a session for the acquire that f describes.
@@ -83,8 +82,6 @@ func WaitForLocks(
 	switch {
 	case errors.Is(err, client.ErrPermits):
 		return nil, f.permitsError(ctx, c, names, err)
-	case errors.Is(err, client.ErrUnsupported) && f.evenDisabled:
-		return nil, explain.NeedsFormat12(err, "--even-disabled")
 	case errors.Is(err, client.ErrDiskFull), errors.Is(err, client.ErrWaitTimeout):
 		return nil, err
 	case errors.Is(err, client.ErrExpired):

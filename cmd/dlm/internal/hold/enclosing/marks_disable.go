@@ -71,7 +71,7 @@ func (s *Socket) disable(ctx context.Context) error {
 	case s.l.Err() != nil:
 		return s.errMarkAfterLoss()
 	case errors.Is(d.err, client.ErrUnsupported):
-		s.warnNotDisabled("below log format 12, only the release disables them")
+		s.warnNotDisabled("only the release disables them, until all servers run 0.13 or later, without --compatible-with")
 	default:
 		s.warnNotDisabled("the release will try again: " + explain.Text(d.err))
 	}
