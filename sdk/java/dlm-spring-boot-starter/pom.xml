@@ -13,7 +13,7 @@
   <properties>
     <boot3.version>3.5.16</boot3.version>
     <boot4.version>4.2.1</boot4.version>
-    <shedlock.version>7.13.0</shedlock.version>
+    <shedlock.version>7.12.0</shedlock.version>
     <maven.compiler.parameters>true</maven.compiler.parameters>
   </properties>
 
