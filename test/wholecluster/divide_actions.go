@@ -41,11 +41,11 @@ func (w *world) changeWorkers(s step) {
 	w.calm()
 	d := w.division
 	if len(d.workers) == 1 && slices.Contains([]variant{oneLeaves, oldestLeaves, oneCrashes, workersRoll}, s.variant) {
-		w.judgeChange(0, w.join)
+		w.judgeJoin(0)
 	}
 	switch s.variant {
 	case oneJoins:
-		w.judgeChange(0, w.join)
+		w.judgeJoin(0)
 	case oneLeaves:
 		w.judgeChange(0, func() int { return w.leave(w.anyDivider()) })
 	case oldestLeaves:
@@ -55,13 +55,13 @@ func (w *world) changeWorkers(s step) {
 	case joinsUnwatched:
 		d.watchesHang.Store(true)
 		w.pause(watchedLookups + sec) // each watch is repeated within that time
-		w.judgeChange(watchedLookups, w.join)
+		w.judgeJoin(watchedLookups)
 		d.watchesHang.Store(false)
 		w.pause(watchedLookups + sec)
 	case workersRoll:
 		for range min(len(d.workers), 8) {
 			w.judgeChange(0, func() int { return w.leave(d.workers[0]) })
-			w.judgeChange(0, w.join)
+			w.judgeJoin(0)
 		}
 	case slotAdded, slotToggled:
 		w.changePool(s.variant)

@@ -265,6 +265,10 @@ func (w *world) judgeChange(unnoticed time.Duration, change func() (moves int)) 
 	w.count("partitions: changes judged")
 }
 
+// judgeJoin also allows for the roll call. Nobody gives up a partition before the members have answered,
+// and it has looked up their answers. Each of the two takes a round trip to the leader, and one to its quorum.
+func (w *world) judgeJoin(unnoticed time.Duration) { w.judgeChange(unnoticed+4*w.plan.rtt, w.join) }
+
 // judgeRevocation requires that revoked work that is slow to stop delays only its own partition.
 func (w *world) judgeRevocation() {
 	d := w.division
