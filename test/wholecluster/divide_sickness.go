@@ -72,9 +72,9 @@ func (w *world) breakOne() {
 // requireRelieved requires that a worker knows that it is unwell, and that the others have all its partitions.
 func (w *world) requireRelieved(k *divider) {
 	d := w.division
-	state := k.client.WorkerStatus(fleetName(0)).State
+	state, isUnwell := workerState(k.client, fleetName(0))
 	kept := d.ownedIn(0, k)
-	if state != client.WorkerUnwell || kept > 0 || d.runningIn(0) < d.inService() {
+	if !isUnwell || kept > 0 || d.runningIn(0) < d.inService() {
 		w.ledger.fail("a sick worker is not relieved: %s is %s, and has %d of the %d partitions that run",
 			k.name, state, kept, d.runningIn(0))
 	}

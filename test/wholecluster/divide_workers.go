@@ -64,13 +64,19 @@ func (w *world) startDivider() {
 	})
 }
 
+// divide_api.go sets these.
+var (
+	dividePool  func(*client.Client, context.Context, string, func(context.Context, client.Slot, *client.Lock) error) error
+	workerState func(c *client.Client, fleet string) (state string, isUnwell bool)
+)
+
 func (d *division) divide(ctx context.Context, k *divider, fleet, n int) error {
 	if !d.pool {
 		return k.client.Divide(ctx, fleetName(fleet), n, func(ctx context.Context, number int, l *client.Lock) error {
 			return d.work(ctx, k, partition{fleet, number}, l)
 		})
 	}
-	return k.client.DividePool(ctx, fleetName(fleet), func(ctx context.Context, slot client.Slot, l *client.Lock) error {
+	return dividePool(k.client, ctx, fleetName(fleet), func(ctx context.Context, slot client.Slot, l *client.Lock) error {
 		var number int
 		if _, err := fmt.Sscanf(slot.Name, "tenant-%d", &number); err != nil {
 			return err
