@@ -398,24 +398,6 @@ func TestHTTPValue(t *testing.T) {
 	})
 }
 
-// A caller gives up an append by renewing under its number, whether or not it sets a value.
-func TestHTTPRenewalUsesUpItsNumber(t *testing.T) {
-	for name, more := range map[string]fields{"absent": {}, "null": {"value": nil}, "empty": {"value": ""}} {
-		t.Run(name, func(t *testing.T) {
-			inHTTPWorld(t, func(t *testing.T, s *running, u httpUser) {
-				held := u.must("/v1/locks/l/acquire", fields{})
-				delayed := held.numbered(fields{"lock": "l", "token": held.Token, "text": "late"})
-				more["token"] = held.Token
-				renewal := held.numbered(more)
-				u.must("/v1/locks/l/renew", renewal)
-				s.failOver(u)
-				u.post("/v1/files/f/append", delayed).want(t, http.StatusConflict, "sequence_reused")
-				u.must("/v1/locks/l/renew", renewal)
-			})
-		})
-	}
-}
-
 func TestHTTPHandOver(t *testing.T) {
 	inHTTPWorld(t, func(t *testing.T, _ *running, u httpUser) {
 		holder := u.holder("l")

@@ -210,9 +210,10 @@ func TestHTTPHoldLimit(t *testing.T) {
 	inHTTPWorld(t, func(t *testing.T, _ *running, u httpUser) {
 		s := u.must("/v1/locks/l/acquire", fields{"hold_limit": "10s"})
 		ends := time.Now().Add(10 * time.Second)
-		for range 3 {
+		numbered := s.numbered(fields{"token": s.Token})
+		for _, renewal := range []fields{s.of(), numbered, numbered} {
 			time.Sleep(3 * time.Second)
-			s = u.must("/v1/locks/l/renew", s.of())
+			s = u.must("/v1/locks/l/renew", renewal)
 		}
 		if early := ends.Sub(s.until); early < 0 || early > 50*time.Millisecond {
 			t.Errorf("the hold is told to end %v before its limit", early)
