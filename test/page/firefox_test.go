@@ -55,7 +55,7 @@ func TestFirefox(t *testing.T) {
 	b.ClickOn("#rows .open")
 	b.sees("#parts", "Revoke")
 	b.review("lock")
-	b.ClickOn("#parts [data-key^=Revoke]")
+	b.ClickOn("#parts [data-key=Holders] button")
 	b.sees("#confirm", "pipeline")
 	b.Submit("it hangs")
 	b.sees("#said", "Revoked")
