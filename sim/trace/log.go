@@ -347,7 +347,7 @@ func (t *Tracer) recordBegun(entry, index uint64, before, after *lockRecord, ans
 func (t *Tracer) grantCauses(entry uint64, before *lockRecord, h *holdRecord, answers []*dlmv1.Answer) []uint64 {
 	var causes []uint64
 	for _, a := range answers {
-		if a.GetToken() != h.token || a.GetReason() != dlmv1.Reason_REASON_OK {
+		if !announces(a, h.token) {
 			continue
 		}
 		if w := before.wait(a.GetSession(), a.GetSequence()); w != nil {
@@ -361,4 +361,13 @@ func (t *Tracer) grantCauses(entry uint64, before *lockRecord, h *holdRecord, an
 		}
 	}
 	return append(causes, entry)
+}
+
+// announces reports whether an answer grants the hold with this token. The answer to an acquire of several
+// locks has the first one's token, and lists all holds. That to an attach lists holds, but has no token.
+func announces(a *dlmv1.Answer, token uint64) bool {
+	if a.GetReason() != dlmv1.Reason_REASON_OK || a.GetToken() == 0 {
+		return false
+	}
+	return a.GetToken() == token || slices.ContainsFunc(a.GetHolds(), func(h *dlmv1.Hold) bool { return h.GetToken() == token })
 }
